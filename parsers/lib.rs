@@ -22,6 +22,7 @@ pub mod internal {
     pub use crate::amqp10::redirect::other_addresses;
     pub use crate::amqp10::size::size_before_body;
     pub use crate::amqp10::state::{rejection, undeliverable_state};
+    pub use crate::amqp091::blocked::{CONNECTION_BLOCKED, CONNECTION_UNBLOCKED, blocked_reason};
     pub use crate::amqp091::mark::with_header;
     pub use crate::amqp091::qos::{BASIC_QOS, QosScope, basic_qos};
     pub use crate::amqp091::queue::{

@@ -7,6 +7,7 @@
 //! tracks the state of channels and decides which frames are legal.
 
 mod basic;
+pub(crate) mod blocked;
 mod connection;
 mod content_header;
 pub mod encode;

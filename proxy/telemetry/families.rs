@@ -37,6 +37,8 @@ declare_metrics! {
     connections: IntCounterVec = "sizegate_connections_total" ["protocol"];
     /// Open connections with a known protocol.
     active: IntGaugeVec = "sizegate_connections_active" ["protocol"];
+    /// Open connections whose messages the broker has stopped reading, with connection.blocked.
+    blocked: IntGauge = "sizegate_connections_blocked";
     /// Closed connections, by the side that closed them and the reason.
     closed: IntCounterVec = "sizegate_connections_closed_total" ["protocol", "side", "reason"];
     /// Bytes forwarded from one side to the other.

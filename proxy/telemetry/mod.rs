@@ -3,6 +3,7 @@
 //! `families.rs` declares the metrics. `refusals.rs`, `incident.rs` and `report.rs` contain the log lines about
 //! connections, and `debug.rs` the lines that follow one of them.
 
+mod blocked;
 mod ceiling;
 mod debug;
 mod families;
@@ -33,7 +34,7 @@ pub(crate) use debug::{MessageLine, Milestone};
 pub(crate) use incident::Incident;
 pub use metrics::UPSTREAM_REASONS;
 pub(crate) use metrics::{MetricRegistry, OTHER, UNKNOWN};
-pub(crate) use notices::{NamedAddresses, report_notice};
+pub(crate) use notices::{NamedAddresses, NoticeState, report_notice};
 pub(crate) use panics::contain_turn;
 pub use panics::{Panic, contain, current_panic};
 pub use protocol::{ActiveConnection, ProtocolMetrics};

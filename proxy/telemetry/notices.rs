@@ -6,6 +6,7 @@ use std::sync::Mutex;
 
 use gate::internal::Notice;
 
+use super::blocked::BlockedConnection;
 use super::report::connection_line;
 use super::selector_for;
 use crate::lock::lock;
@@ -13,9 +14,21 @@ use crate::names::{ConnectionFields, bounded};
 use crate::services::Services;
 use crate::traffic::ProblemKind;
 
+/// What the earlier notices of a connection mean for its later ones.
+#[derive(Debug, Default)]
+pub(crate) struct NoticeState {
+    blocked: Option<Box<BlockedConnection>>,
+    is_login_refused: bool,
+}
+
 /// Logs and lists a notice.
 #[cold]
-pub(crate) fn report_notice(notice: &Notice, services: &Services, fields: &ConnectionFields<'_>) {
+pub(crate) fn report_notice(
+    notice: &Notice,
+    state: &mut NoticeState,
+    services: &Services,
+    fields: &ConnectionFields<'_>,
+) {
     let list = |kind, text: &str| services.traffic.problems().add(kind, fields, text);
     match notice {
         Notice::OtherAddresses(addresses) => {
@@ -60,6 +73,26 @@ pub(crate) fn report_notice(notice: &Notice, services: &Services, fields: &Conne
             let error = "it acknowledged a job without waiting for the confirm of its refused result; the job stays in its queue";
             connection_line!(warn, fields, error, "{kind}");
             list(kind, error);
+        }
+        // A broker refuses with an answer, and then again by closing its socket.
+        Notice::LoginRefused(_) if state.is_login_refused => {}
+        Notice::LoginRefused(why) => {
+            state.is_login_refused = true;
+            let fields = &ConnectionFields {
+                is_accepted: false,
+                ..*fields
+            };
+            let error = &*bounded(why);
+            connection_line!(warn, fields, error, "{}", ProblemKind::BrokerRefusedLogin);
+            services.traffic.problems().add_refused_login(fields, error);
+        }
+        Notice::Blocked(why) => {
+            state.blocked = Some(Box::new(BlockedConnection::new(why, services, fields)));
+        }
+        Notice::Unblocked => {
+            if let Some(blocked) = state.blocked.take() {
+                blocked.unblock(fields);
+            }
         }
     }
 }

@@ -356,4 +356,4 @@ peer:, address:, client:, user: and vhost: describe the message:
   sizegate explain --limits-file limits user:cam,address:events/yard
 
 With --running, the limits are those in force in a running sizegate. If several
-are running, add the address of the first listener.";
+are running, add the address of a listener.";

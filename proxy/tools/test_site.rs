@@ -17,6 +17,8 @@ use crate::traffic::{ConnectionTraffic, ProblemKind};
 pub(crate) struct TestSite {
     pub(crate) node: Node,
     pub(crate) syntax: AddressSyntax,
+    /// The limit in the answer to each login.
+    pub(crate) advertised: Option<u64>,
     connections: HashMap<[String; 3], ConnectionTraffic>,
 }
 
@@ -25,6 +27,7 @@ impl TestSite {
         Self {
             node: Node::new(limits),
             syntax: AddressSyntax::Topic,
+            advertised: Some(1),
             connections: HashMap::new(),
         }
     }
@@ -41,7 +44,6 @@ impl TestSite {
         address: &str,
         sizes: &[u64],
     ) {
-        let connection = self.connections.entry(names.map(String::from)).or_default();
         let mut fields = fields_of("");
         let who = &mut fields.identity;
         [who.vhost, who.user, who.client] = names.map(|it| Some(it).filter(|it| !it.is_empty()));
@@ -54,6 +56,15 @@ impl TestSite {
             .identify(who, self.syntax);
         let limit = limits.limit(direction, address.as_bytes());
         let traffic = facts.services.traffic();
+        let connection = self
+            .connections
+            .entry(names.map(String::from))
+            .or_insert_with(|| {
+                let mut connection = ConnectionTraffic::default();
+                traffic.log_in(&mut connection, &fields, limits, self.advertised);
+                connection
+            });
+
         let mut meter = traffic.meter(connection);
         for &size in sizes {
             let verdict = match limits.weigh(limit, size) {
@@ -78,6 +89,10 @@ impl TestSite {
         facts.services.protocol("mqtt").add_turn(&meter);
         traffic.add(connection, &meter, || fields);
         traffic.add_samples(connection, || fields);
+    }
+
+    pub(crate) fn disconnect(&mut self, names: [&str; 3]) {
+        self.connections.remove(&names.map(String::from));
     }
 
     pub(crate) fn disconnect_all(&mut self) {

@@ -3,7 +3,21 @@
 //! Both are differences to earlier readings of counters that exist anyway, so a message costs nothing.
 
 use super::history::Period;
-use super::{BySpan, Loads};
+use super::{BySpan, Figures, Load, Loads, LoginFigures};
+
+/// What only a running sizegate knows about a client or a user.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Recent {
+    /// The forwarded messages of the last seconds.
+    pub(crate) loads: Loads,
+    /// The messages that were really refused, and not forwarded by a dry run.
+    pub(crate) denied: Figures<Load>,
+    /// Whether its sums may lack messages from a time without a row.
+    pub(crate) is_partial: BySpan<bool>,
+    pub(crate) logins: Option<LoginFigures>,
+    /// Whether it is a user with messages in several vhosts.
+    pub(crate) has_several_vhosts: bool,
+}
 
 /// Earlier readings of the counters of a client or a user. `now` is the current reading.
 #[derive(Debug, Default)]

@@ -9,75 +9,29 @@
 //! (c). The message of c completes the first 1,000 bytes, so c is listed. It is compared with others as if it
 //! had sent these 1,000 and those of the client that it replaces; otherwise the next one would replace it.
 //!
-//! Messages earn a row in the same way, with a share of their own: see [`weight`](super::weight).
+//! Messages earn a row in the same way, with a share of their own: see [`weight`](super::weight). But first, a
+//! newcomer gets the row of a [`departed`](super::departed) client, with that one's weight.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use gate::{Direction, Meter};
 
-use super::activity::Activity;
-use super::histogram::{SizeHistogram, plausible};
-use super::history::{History, Period, Sums};
+use super::activity::{Activity, Recent};
+use super::client_counters::ClientCounters;
+use super::departed::{Claim, SpareRows};
+use super::histogram::plausible;
+use super::history::{History, Period, Sums, may_cover};
+use super::logins::Presence;
 use super::pace::{Busiest, Pace};
-use super::timeline::{Displaced, Party, Ranking};
+use super::timeline::{Party, Ranked, Visitors};
 use super::weight::{Contribution, Shares, Weight, lightest};
-use super::{Loads, Note, Peaks, Sighting, lock};
+use super::{ConnectionTraffic, Loads, Note, Peaks, Sighting, lock};
 use crate::names::ClientKey;
 use crate::names::ConnectionFields;
-
-/// The counters of one client.
-#[derive(Debug, Default)]
-struct ClientCounters {
-    /// By direction.
-    counters: [MessageCounters; 2],
-    /// How many clients have had these counters.
-    owner: AtomicU64,
-    peaks: Mutex<Peaks>,
-}
-
-#[derive(Debug, Default)]
-struct MessageCounters {
-    sizes: SizeHistogram,
-    /// Messages over their limit.
-    refused: AtomicU64,
-}
-
-impl ClientCounters {
-    /// Begins to count the messages of another client.
-    fn begin(&self) {
-        self.owner.fetch_add(1, Relaxed);
-        *lock(&self.peaks) = Peaks::default();
-        for counters in &self.counters {
-            counters.sizes.clear();
-            counters.refused.store(0, Relaxed);
-        }
-    }
-
-    /// Adds the messages of one turn.
-    #[inline]
-    fn add(&self, meter: &Meter) {
-        let seen = meter.messages.iter().zip(&meter.sizes);
-        for (counters, (&[allowed, denied, would_deny], sizes)) in self.counters.iter().zip(seen) {
-            let refused = denied + would_deny;
-            counters.sizes.add(sizes, allowed + refused);
-            if refused != 0 {
-                counters.refused.fetch_add(refused, Relaxed);
-            }
-        }
-    }
-
-    fn sums(&self) -> [Sums; 2] {
-        self.counters.each_ref().map(|counters| Sums {
-            counts: counters.sizes.counts(),
-            bytes: counters.sizes.sum(),
-            refused: counters.refused.load(Relaxed),
-        })
-    }
-}
 
 /// What a connection knows about the counters of its client.
 #[derive(Clone, Copy, Debug, Default)]
@@ -107,8 +61,11 @@ pub(super) struct ListedClients {
     list: Mutex<HashMap<ClientKey, ListedClient>>,
     unlisted_bytes: Shares,
     unlisted_messages: Shares,
-    /// It is locked after the list.
-    displaced: Mutex<Displaced>,
+    /// These two are locked after the list.
+    visitors: Visitors,
+    spare: Mutex<SpareRows>,
+    /// The number of the current minute, from 1.
+    minute: AtomicU32,
 }
 
 #[derive(Debug)]
@@ -120,7 +77,10 @@ struct ListedClient {
     /// Its weight minus its counts. The weight adds an estimate of the traffic from before the client was
     /// listed, and leaves out that of long ago.
     handicap: Weight,
+    /// None if its login is unknown.
+    presence: Option<Arc<Presence>>,
     history: Box<[History; 2]>,
+    denied_before: Box<History<Loads>>,
     pace: Box<Pace>,
     activity: Box<Activity>,
 }
@@ -131,8 +91,7 @@ pub(crate) struct ClientRow {
     pub(crate) sums: ClientSums,
     pub(crate) peaks: Peaks,
     pub(crate) busiest: Busiest,
-    /// The messages of the last seconds.
-    pub(crate) recent: Loads,
+    pub(crate) recent: Recent,
 }
 
 /// The messages of a listed client.
@@ -166,26 +125,34 @@ impl Default for ListedClients {
             list: Mutex::default(),
             unlisted_bytes: Shares::default(),
             unlisted_messages: Shares::default(),
-            displaced: Mutex::default(),
+            visitors: Visitors::default(),
+            spare: Mutex::default(),
+            minute: 1.into(),
         }
     }
 }
 
 impl ListedClients {
-    /// Adds the messages of one turn of a connection. `sampled` is the size of its largest sample in that turn.
+    /// Adds the messages of one turn of a connection.
     #[inline]
     pub(super) fn add<'a>(
         &self,
-        known: &mut KnownCounters,
+        connection: &mut ConnectionTraffic,
         meter: &Meter,
-        sampled: Option<u64>,
         fields: impl FnOnce() -> ConnectionFields<'a>,
     ) -> Row {
-        let Some(counters) = self.own(*known) else {
-            return self.add_unlisted(known, meter, sampled, &fields());
+        let Some(counters) = self.own(connection.counters) else {
+            return self.add_unlisted(connection, meter, &fields());
         };
         counters.add(meter);
+        if !connection.samples.is_empty() {
+            counters.denied.add(connection.denied());
+        }
         Row::Unchanged
+    }
+
+    pub(super) fn minute(&self) -> u32 {
+        self.minute.load(Relaxed)
     }
 
     /// Records a message that may be the largest of its client.
@@ -214,68 +181,89 @@ impl ListedClients {
     #[cold]
     fn add_unlisted(
         &self,
-        known: &mut KnownCounters,
+        connection: &mut ConnectionTraffic,
         meter: &Meter,
-        sampled: Option<u64>,
         fields: &ConnectionFields<'_>,
     ) -> Row {
-        let [sent, received] = meter.sizes.map(|sizes| plausible(sizes.sum));
+        let loads = Loads::of_turn(meter);
+        let denied = connection.denied();
+        let presence = connection.open.as_ref().map(|open| &open.client);
         // A large message gives its client a chance at its head already, so that the row gets its sample.
-        let bytes = (sent + received).max(plausible(sampled.unwrap_or(0)));
-        let messages = meter.messages.as_flattened().iter().sum();
+        let sampled = connection.samples.iter().map(|sample| sample.size).max();
+        let bytes = loads.total().bytes.max(plausible(sampled.unwrap_or(0)));
         let turn = [
             self.unlisted_bytes.add(bytes),
-            self.unlisted_messages.add(messages),
+            self.unlisted_messages.add(loads.total().messages),
         ];
+
+        // A sample takes locks anyway, so it looks for a spare row, once a minute.
+        let may_retry = sampled.is_some()
+            && connection
+                .visit
+                .as_ref()
+                .is_none_or(|visit| visit.is_before(self.minute()));
         // A new connection may belong to a listed client.
-        if !turn.iter().any(Contribution::completes_share)
-            && !matches!(known, KnownCounters::Unknown)
+        if turn.iter().any(Contribution::completes_share)
+            || matches!(connection.counters, KnownCounters::Unknown)
+            || may_retry
         {
-            return Row::Unchanged;
+            let found = self.find(fields, presence, &turn);
+            // The names of a client are not final before the broker has accepted it.
+            if fields.is_accepted {
+                connection.counters = found;
+            }
+            if let Some(counters) = self.own(found) {
+                counters.add(meter);
+                counters.denied.add(denied);
+                return Row::Found;
+            }
         }
-        let found = self.find(fields, &turn);
-        // The names of a client are not final before the broker has accepted it.
-        if fields.is_accepted {
-            *known = found;
+
+        if let Some(presence) = presence {
+            presence.miss(self.minute());
+            let party = || Party::client(&ClientKey::new(fields), fields.peer.ip());
+            self.visitors.add(
+                connection.visit.get_or_insert_default(),
+                loads.since(denied),
+                self.minute(),
+                party,
+            );
         }
-        let Some(counters) = self.own(found) else {
-            return Row::Unchanged;
-        };
-        counters.add(meter);
-        Row::Found
+        Row::Unchanged
     }
 
-    /// The counters of a client. It gets new ones if the list has room, or if the bytes or the messages of this turn earn them.
-    fn find(&self, fields: &ConnectionFields<'_>, turn: &[Contribution<'_>; 2]) -> KnownCounters {
+    /// The counters of a client. It gets new ones if the list has room, or if another client gives way.
+    fn find(
+        &self,
+        fields: &ConnectionFields<'_>,
+        presence: Option<&Arc<Presence>>,
+        turn: &[Contribution<'_>; 2],
+    ) -> KnownCounters {
         let client = ClientKey::new(fields);
         let peer = fields.peer.ip();
         let mut list = lock(&self.list);
         if let Some(listed) = list.get_mut(&client) {
             listed.peer = peer;
+            listed.presence = presence.cloned().or(listed.presence.take());
             return self.known(listed.index);
         }
+
         let (mut index, mut handicap) = (list.len(), Weight::default());
         if index >= MOST_CLIENTS {
-            if !turn.iter().any(Contribution::completes_share) {
+            let Some((leaving, earned)) = self.giving_way(&list, turn) else {
                 return KnownCounters::None;
-            }
-            let rows = list
-                .iter()
-                .map(|row @ (_, listed)| (row, self.weight(listed)));
-            let ((smallest, listed), needed) =
-                lightest(rows.collect(), MAX_CHATTY).expect("a full list");
-            // The listed clients have grown since the last time.
-            let [bytes, messages] = turn;
-            handicap = match (bytes.earns(needed.bytes), messages.earns(needed.messages)) {
-                (None, None) => return KnownCounters::None,
-                (bytes, messages) => needed.handicap(bytes, messages),
             };
+            let listed = list.remove(&leaving).expect("a listed client");
+            let party = Party::client(&leaving, listed.peer);
+            self.visitors
+                .add_displaced(&party, &listed.activity, self.forwarded(&listed));
+            if let Some(presence) = listed.presence {
+                presence.miss(self.minute());
+            }
             index = listed.index;
-            let party = Party::client(smallest, listed.peer);
-            lock(&self.displaced).add(&party, &listed.activity, self.loads(listed));
-            let smallest = smallest.clone();
-            list.remove(&smallest);
+            handicap = earned;
         }
+
         if let Some(counters) = self.counters.get(index) {
             counters.begin();
         }
@@ -283,12 +271,50 @@ impl ListedClients {
             index,
             peer,
             handicap,
+            presence: presence.cloned(),
             history: Box::default(),
+            denied_before: Box::default(),
             pace: Box::default(),
             activity: Box::default(),
         };
         list.insert(client, listed);
         self.known(index)
+    }
+
+    /// The client that leaves a full list for the sender of this turn, and the handicap of the new row.
+    fn giving_way(
+        &self,
+        list: &HashMap<ClientKey, ListedClient>,
+        turn: &[Contribution<'_>; 2],
+    ) -> Option<(ClientKey, Weight)> {
+        let mut spare = lock(&self.spare);
+        let claim_of = |client: &ClientKey| Some(self.claim(list.get(client)?));
+        if let Some(found) = spare.take(claim_of) {
+            return Some(found);
+        }
+        if !spare.may_search() && !turn.iter().any(Contribution::completes_share) {
+            return None;
+        }
+
+        let claims = Vec::from_iter(
+            list.iter()
+                .map(|(client, listed)| (client, self.claim(listed))),
+        );
+        spare.search(claims.clone());
+        if let Some(found) = spare.take(claim_of) {
+            return Some(found);
+        }
+
+        let weights = claims
+            .into_iter()
+            .map(|(client, claim)| (client, claim.weight));
+        let (smallest, needed) = lightest(weights.collect(), MAX_CHATTY).expect("a full list");
+        // The listed clients have grown since the last time.
+        let [bytes, messages] = turn;
+        match (bytes.earns(needed.bytes), messages.earns(needed.messages)) {
+            (None, None) => None,
+            (bytes, messages) => Some((smallest.clone(), needed.handicap(bytes, messages))),
+        }
     }
 
     fn known(&self, index: usize) -> KnownCounters {
@@ -301,30 +327,32 @@ impl ListedClients {
     }
 
     /// Records the messages of the second that has ended.
-    pub(super) fn end_second(&self, lasted: Duration) {
+    pub(super) fn end_second(&self, lasted: Duration, minute: u32) {
+        self.minute.store(minute, Relaxed);
+        lock(&self.spare).begin_second();
         for listed in lock(&self.list).values_mut() {
             let now = self.loads(listed);
             listed
                 .pace
                 .end_second([now.sent.messages, now.received.messages], lasted);
-            listed.activity.end_second(now);
+            listed.activity.end_second(now.since(self.denied(listed)));
         }
     }
 
-    /// The busiest clients of the current slot.
-    pub(super) fn ranking(&self, period: Period) -> Ranking {
+    /// The clients of the current slot.
+    pub(super) fn in_slot(&self, period: Period) -> Ranked {
         let list = lock(&self.list);
         let rows = list.iter().map(|(client, listed)| {
             (
                 Party::client(client, listed.peer),
-                listed.activity.in_slot(period, self.loads(listed)),
+                listed.activity.in_slot(period, self.forwarded(listed)),
             )
         });
-        lock(&self.displaced).ranking(period, rows.collect())
+        self.visitors.in_slot(period, rows.collect())
     }
 
-    /// Begins the next slot, and returns the busiest clients of the one that ends.
-    pub(super) fn end_slot(&self, period: Period) -> Ranking {
+    /// Begins the next slot, and returns the clients of the one that ends.
+    pub(super) fn end_slot(&self, period: Period) -> Ranked {
         let mut list = lock(&self.list);
         let rows = list.iter_mut().map(|(client, listed)| {
             (
@@ -332,7 +360,7 @@ impl ListedClients {
                 listed.activity.end_slot(period),
             )
         });
-        lock(&self.displaced).end_slot(period, rows.collect())
+        self.visitors.end_slot(period, rows.collect())
     }
 
     /// Keeps the sums at the beginning of a period.
@@ -342,9 +370,10 @@ impl ListedClients {
             for (history, sums) in listed.history.iter_mut().zip(sums) {
                 history.begin(period, sums);
             }
+            listed.denied_before.begin(period, self.denied(listed));
             listed.pace.begin(period);
             if period == Period::Hour {
-                listed.handicap.forget(self.weight(listed));
+                listed.handicap.forget(self.claim(listed).weight);
             }
         }
     }
@@ -364,11 +393,17 @@ impl ListedClients {
                 .counters
                 .get(listed.index)
                 .map(|it| lock(&it.peaks).clone());
+            let missed_at = listed.presence.as_deref().map_or(0, Presence::missed_at);
             ClientRow {
                 sums,
                 peaks: largest.unwrap_or_default(),
                 busiest: listed.pace.busiest([sent.messages(), received.messages()]),
-                recent: listed.activity.recent(Loads::of_sums([sent, received])),
+                recent: Recent {
+                    loads: listed.activity.recent(self.forwarded(listed)),
+                    denied: listed.denied_before.loads(self.denied(listed)),
+                    is_partial: may_cover(missed_at, self.minute()),
+                    ..Recent::default()
+                },
             }
         });
         clients.collect()
@@ -383,12 +418,32 @@ impl ListedClients {
         Loads::of_sums(self.sums(listed))
     }
 
-    fn weight(&self, listed: &ListedClient) -> Weight {
-        listed.handicap.plus(self.loads(listed).total())
+    fn denied(&self, listed: &ListedClient) -> Loads {
+        let counters = self.counters.get(listed.index);
+        counters
+            .map(|counters| counters.denied.read())
+            .unwrap_or_default()
+    }
+
+    fn forwarded(&self, listed: &ListedClient) -> Loads {
+        self.loads(listed).since(self.denied(listed))
+    }
+
+    fn claim(&self, listed: &ListedClient) -> Claim {
+        let counted = self.loads(listed).total();
+        let weight = listed.handicap.plus(counted);
+        Claim {
+            has_departed: listed
+                .presence
+                .as_deref()
+                .is_some_and(Presence::has_departed),
+            weight,
+            proven: weight.at_most(Weight::default().plus(counted)),
+        }
     }
 }
 
-/// The most clients with counters. Their histories take 2.4 MiB.
+/// The most clients with counters. Their histories take 2.6 MiB.
 pub(crate) const MOST_CLIENTS: usize = 512;
 /// The most of them that stay for their messages.
 const MAX_CHATTY: usize = 64;

@@ -1,8 +1,11 @@
 //! A figure for each direction and each span of time. All tables nest them in this order.
 
-use gate::Direction;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use gate::{Direction, Meter};
 use serde::{Deserialize, Serialize};
 
+use super::histogram::plausible;
 use super::history::{Period, Sums};
 
 /// A value for each direction, for the last hour and for the last day.
@@ -30,7 +33,7 @@ pub(crate) struct Tally<T = u64> {
 }
 
 /// Messages and their bytes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Load {
     pub(crate) messages: u64,
     pub(crate) bytes: u64,
@@ -38,7 +41,45 @@ pub(crate) struct Load {
 
 pub(crate) type Loads = ByDirection<Load>;
 
+/// [`Loads`] to which several threads add.
+#[derive(Debug, Default)]
+pub(super) struct SharedLoads {
+    messages: ByDirection<AtomicU64>,
+    bytes: ByDirection<AtomicU64>,
+}
+
+impl SharedLoads {
+    pub(super) fn add(&self, more: Loads) {
+        for direction in Direction::ALL {
+            let Load { messages, bytes } = *more.of(direction);
+            if messages > 0 {
+                self.messages.of(direction).fetch_add(messages, Relaxed);
+                self.bytes.of(direction).fetch_add(bytes, Relaxed);
+            }
+        }
+    }
+
+    pub(super) fn read(&self) -> Loads {
+        self.map(|counter| counter.load(Relaxed))
+    }
+
+    pub(super) fn take(&self) -> Loads {
+        self.map(|counter| counter.swap(0, Relaxed))
+    }
+
+    fn map(&self, read: impl Fn(&AtomicU64) -> u64) -> Loads {
+        Loads::new(|direction| Load {
+            messages: read(self.messages.of(direction)),
+            bytes: read(self.bytes.of(direction)),
+        })
+    }
+}
+
 impl Load {
+    pub(crate) fn plus(self, more: Self) -> Self {
+        self.join(more, u64::saturating_add)
+    }
+
     fn join(self, other: Self, join: fn(u64, u64) -> u64) -> Self {
         Self {
             messages: join(self.messages, other.messages),
@@ -56,11 +97,30 @@ impl Loads {
         Self { sent, received }
     }
 
-    pub(super) fn plus(self, more: Self) -> Self {
+    pub(super) fn of_turn(meter: &Meter) -> Self {
+        let [sent, received] = &meter.messages;
+        let [sent_sizes, received_sizes] = &meter.sizes;
+        Self {
+            sent: Load {
+                messages: sent.iter().sum(),
+                bytes: plausible(sent_sizes.sum),
+            },
+            received: Load {
+                messages: received.iter().sum(),
+                bytes: plausible(received_sizes.sum),
+            },
+        }
+    }
+
+    pub(super) fn at_least(self, other: Self) -> Self {
+        Self::new(|direction| self.of(direction).join(*other.of(direction), u64::max))
+    }
+
+    pub(crate) fn plus(self, more: Self) -> Self {
         Self::new(|it| self.of(it).join(*more.of(it), u64::saturating_add))
     }
 
-    pub(super) fn since(self, earlier: Self) -> Self {
+    pub(crate) fn since(self, earlier: Self) -> Self {
         Self::new(|it| self.of(it).join(*earlier.of(it), u64::saturating_sub))
     }
 

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use gate::Histogram;
 
+use super::{BySpan, Figures, Load, Loads};
+
 /// Messages in one direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Sums {
@@ -111,6 +113,26 @@ impl History {
     }
 }
 
+impl History<Loads> {
+    /// The messages of the last hour and of the last day.
+    pub(super) fn loads(&self, now: Loads) -> Figures<Load> {
+        Figures::new(|direction| {
+            self.earliest()
+                .map(|earlier| *now.since(earlier).of(direction))
+                .into()
+        })
+    }
+}
+
+/// Whether the sums of each span may include the minute `then`. Minutes count from 1, and 0 is never.
+pub(super) fn may_cover(then: u32, now: u32) -> BySpan<bool> {
+    let seconds = u64::from(now.saturating_sub(then)) * 60;
+    BySpan {
+        hour: then > 0 && seconds <= HOUR_PERIODS as u64 * Period::Hour.seconds(),
+        day: then > 0 && seconds <= DAY_PERIODS as u64 * Period::Day.seconds(),
+    }
+}
+
 /// The kind of a period that begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Period {
@@ -147,6 +169,6 @@ impl Period {
 }
 
 /// Three whole periods and the current one.
-const HOUR_PERIODS: usize = 4;
+pub(super) const HOUR_PERIODS: usize = 4;
 /// Six whole periods and the current one.
 const DAY_PERIODS: usize = 7;

@@ -95,11 +95,12 @@ fn crowding<'a>(
 }
 
 /// The messages over their limit from one user to one address.
-#[derive(Debug)]
-pub(super) struct Refusals {
+#[derive(Clone, Debug)]
+pub(crate) struct Refusals {
     /// It has the size of the largest, which is what a higher limit would have to permit.
-    pub(super) message: NotedMessage,
-    pub(super) verdict: VerdictKind,
+    pub(crate) message: NotedMessage,
+    pub(crate) verdict: VerdictKind,
+    pub(crate) has_several_clients: bool,
     latest_size: u64,
 }
 
@@ -116,6 +117,7 @@ impl NotedMessages {
     /// Adds a refused message.
     pub(super) fn refuse(&mut self, mut refused: NotedMessage, verdict: VerdictKind) {
         let latest_size = refused.size;
+        let mut has_several_clients = false;
         let earlier = self
             .refused
             .iter()
@@ -124,9 +126,14 @@ impl NotedMessages {
             let Refusals {
                 message: earlier,
                 latest_size: size_before,
+                has_several_clients: had_several,
                 ..
             } = self.refused.remove(at);
-            if earlier.client != refused.client {
+            // Only their IP addresses tell clients without an id apart.
+            has_several_clients = had_several
+                || earlier.client != refused.client
+                || refused.client.client.is_none() && earlier.peer != refused.peer;
+            if has_several_clients {
                 refused.client.client = None;
             }
             refused.messages += earlier.messages;
@@ -142,6 +149,7 @@ impl NotedMessages {
         self.refused.push(Refusals {
             message: refused,
             verdict,
+            has_several_clients,
             latest_size,
         });
     }

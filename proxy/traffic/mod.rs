@@ -14,18 +14,22 @@
 //! | [`classes`] | the largest size for each user and address | the view of addresses, and `sizegate suggest` |
 //! | [`latest`] | the latest refusals, and the largest messages of a day | the lists of single messages |
 //! | [`timeline`] | the totals and the busiest names of each slot | the view of the timeline |
+//! | [`logins`] | all connected clients and users, and the departed ones with the most logins | the views of clients and users |
 //! | [`problems`] | events that are not messages | the view of problems |
 
 mod activity;
 mod class;
 mod classes;
+mod client_counters;
 mod clients;
 mod compat;
+mod departed;
 mod figures;
 mod histogram;
 mod history;
 mod intake;
 mod latest;
+mod logins;
 mod note;
 mod pace;
 mod peaks;
@@ -50,10 +54,11 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
-use gate::policy::Policy;
-use gate::{Direction, Meter, VerdictKind};
+use gate::policy::{AddressSyntax, Policy};
+use gate::{Direction, Limits, Meter, VerdictKind};
 use tokio::time::Instant;
 
+pub(crate) use activity::Recent;
 pub(crate) use class::{SizeClass, is_sampled};
 pub(crate) use classes::{
     MIN_SUGGESTED, smallest_similar, unite, with_room, with_room_below_floor,
@@ -65,11 +70,12 @@ pub(crate) use histogram::SizeHistogram;
 pub use history::Sums;
 pub(crate) use latest::MOST_MESSAGES;
 pub use latest::NotedMessage;
+pub(crate) use logins::{LoginFigures, Returning};
 pub(crate) use note::{COPY_FACTOR, Note, Route};
 pub(crate) use pace::Busiest;
 pub(crate) use peaks::{Peak, Peaks, Sighting};
 pub(crate) use problem_kind::ProblemKind;
-pub(crate) use problems::ProblemReport;
+pub(crate) use problems::{MAX_OF_KIND, ProblemReport};
 pub(crate) use rule_sizes::{DatedSize, MARKED, RuleSizes};
 pub(crate) use sampler::{MAX_UNSAMPLED, RULE_PERIOD};
 pub(crate) use timeline::{Party, Slot, TimelineCopy};
@@ -77,13 +83,16 @@ pub(crate) use users::{MAX_USERS, UserSums};
 
 use classes::SizeClasses;
 use clients::{KnownCounters, ListedClients, Row};
+use figures::SharedLoads;
+use histogram::plausible;
 use history::Period;
-use latest::NotedMessages;
+use latest::{NotedMessages, Refusals};
+use logins::{Login, LoginTables, OpenConnection};
 use note::SampledMessage;
 use problems::ProblemList;
 use replay::Reassignment;
 use sampler::{Sampler, SharedSampling};
-use timeline::{Rankings, Timeline};
+use timeline::{Rankings, Reading, Timeline, Visit};
 use totals::Totals;
 use user_counters::UserCounters;
 use users::ListedUsers;
@@ -95,6 +104,9 @@ use crate::names::ConnectionFields;
 #[derive(Debug)]
 pub struct Traffic {
     totals: Mutex<Totals>,
+    /// The refused messages since the start.
+    denied: SharedLoads,
+    logins: Mutex<LoginTables>,
     /// It is locked before the clients and the users, so that a report sees all three in the same slot.
     timeline: Mutex<Timeline>,
     clients: ListedClients,
@@ -116,11 +128,24 @@ pub struct Traffic {
     reloads: AtomicU32,
 }
 
+/// What only a running sizegate knows about all clients.
+#[derive(Debug)]
+pub(crate) struct LiveFigures {
+    /// The messages that were really refused, and not forwarded by a dry run.
+    pub(crate) denied: Figures<Load>,
+    pub(crate) returning_users: Vec<Returning>,
+    pub(crate) returning_clients: Vec<Returning>,
+}
+
 /// What a connection keeps from one turn to the next.
 #[derive(Debug, Default)]
 pub struct ConnectionTraffic {
     counters: KnownCounters,
     user: UserCounters,
+    /// None until the broker has accepted it.
+    open: Option<OpenConnection>,
+    /// None while its client has always had a row.
+    visit: Option<Box<Visit>>,
     sampler: Sampler,
     /// The samples of the current turn.
     samples: Vec<SampledMessage>,
@@ -145,6 +170,24 @@ impl ConnectionTraffic {
         self.upstream = Some(Arc::clone(upstream));
     }
 
+    /// The refused messages of the current turn. Each of them is a sample.
+    fn denied(&self) -> Loads {
+        let mut denied = Loads::default();
+        for sample in self
+            .samples
+            .iter()
+            .filter(|sample| sample.verdict == VerdictKind::Denied)
+        {
+            let load = match sample.direction {
+                Direction::ToBroker => &mut denied.sent,
+                Direction::ToClient => &mut denied.received,
+            };
+            load.messages += 1;
+            load.bytes = plausible(load.bytes.saturating_add(sample.size));
+        }
+        denied
+    }
+
     fn route(&self) -> Option<Route> {
         Some(Route {
             upstream: self.upstream.clone()?,
@@ -164,6 +207,8 @@ impl Traffic {
     pub fn new(now: Instant) -> Self {
         Self {
             totals: Mutex::default(),
+            denied: SharedLoads::default(),
+            logins: Mutex::default(),
             timeline: Mutex::default(),
             clients: ListedClients::default(),
             users: Mutex::default(),
@@ -179,6 +224,24 @@ impl Traffic {
             second_began: Mutex::new(now),
             reloads: AtomicU32::new(0),
         }
+    }
+
+    /// Counts a login that the broker has accepted, with the limit that its answer has advertised.
+    pub(crate) fn log_in(
+        &self,
+        connection: &mut ConnectionTraffic,
+        fields: &ConnectionFields<'_>,
+        limits: &Limits,
+        advertised: Option<u64>,
+    ) {
+        let login = Login {
+            fields,
+            // AMQP 1.0 advertises a limit later, for each link.
+            can_be_told: advertised.is_some() || limits.syntax() == AddressSyntax::Node,
+            minute: self.clients.minute(),
+            note: &|| Note::of_sender(fields, limits, ""),
+        };
+        connection.open = Some(lock(&self.logins).add(&login));
     }
 
     /// Begins a turn of a connection, and returns its [`Meter::noted_from`].
@@ -208,11 +271,11 @@ impl Traffic {
             !(connection.samples.is_empty() && connection.early.is_empty()) && fields.is_accepted;
         let has_messages = meter.messages.as_flattened().iter().any(|&count| count > 0);
         if has_messages || has_samples {
-            let sampled = connection.samples.iter().map(|it| it.size).max();
-            let row = self
-                .clients
-                .add(&mut connection.counters, meter, sampled, || *fields);
+            let row = self.clients.add(connection, meter, || *fields);
             let may_need_row = connection.user.add(meter);
+            if !connection.samples.is_empty() {
+                self.add_denied(connection);
+            }
             if row == Row::Found || may_need_row {
                 // A new row may lack the earlier messages of this connection, so it needs a sample.
                 connection.sampler.begin_anew(&self.sampling);
@@ -221,6 +284,13 @@ impl Traffic {
         if !connection.early.is_empty() && fields.is_accepted {
             self.add_early(connection, &fields);
         }
+    }
+
+    #[cold]
+    fn add_denied(&self, connection: &mut ConnectionTraffic) {
+        let denied = connection.denied();
+        self.denied.add(denied);
+        connection.user.0.get_or_insert_default().denied.add(denied);
     }
 
     fn add_oversized(&self, message: NotedMessage, verdict: VerdictKind) {
@@ -241,20 +311,28 @@ impl Traffic {
         self.sampling.budget.refill();
         let began = std::mem::replace(&mut *lock(&self.second_began), now);
         let lasted = now.saturating_duration_since(began);
-        self.clients.end_second(lasted);
-        lock(&self.users).end_second(lasted);
-        let all = sums();
-        lock(&self.timeline).end_second(uptime, all, |period| Rankings {
-            clients: self.clients.end_slot(period),
-            users: lock(&self.users).end_slot(period),
+
+        let minute = (uptime.as_secs() / 60) as u32 + 1;
+        let all = self.reading(sums());
+        self.clients.end_second(lasted, minute);
+        lock(&self.users).end_second(lasted, minute);
+        lock(&self.timeline).end_second(uptime, all, |period| {
+            Rankings::new(
+                &self.clients.end_slot(period),
+                lock(&self.users).end_slot(period),
+            )
         });
+
         for period in Period::ALL {
             if period.number(uptime) == period.number(earlier) {
                 continue;
             }
             self.clients.begin(period);
             lock(&self.users).begin(period);
-            lock(&self.totals).begin(period, all);
+            lock(&self.totals).begin(period, all.sums, all.denied);
+            if period == Period::Hour {
+                lock(&self.logins).begin_period();
+            }
             let smallest = lock(&self.noted).forget(now);
             self.sampling.least_of_largest.store(smallest, Relaxed);
         }
@@ -262,10 +340,30 @@ impl Traffic {
 
     /// The timeline until now. `all` are the messages of all clients since the start, by direction.
     pub(crate) fn timeline(&self, all: [Sums; 2]) -> TimelineCopy {
-        lock(&self.timeline).copy(self.uptime(), all, |period| Rankings {
-            clients: self.clients.ranking(period),
-            users: lock(&self.users).ranking(period),
+        lock(&self.timeline).copy(self.uptime(), self.reading(all), |period| {
+            Rankings::new(
+                &self.clients.in_slot(period),
+                lock(&self.users).in_slot(period),
+            )
         })
+    }
+
+    fn reading(&self, sums: [Sums; 2]) -> Reading {
+        Reading {
+            sums,
+            denied: self.denied.read(),
+        }
+    }
+
+    /// The figures of all clients together that a snapshot lacks.
+    pub(crate) fn live_figures(&self) -> LiveFigures {
+        let denied = lock(&self.totals).denied(self.denied.read());
+        let logins = lock(&self.logins);
+        LiveFigures {
+            denied,
+            returning_users: logins.users.returning(),
+            returning_clients: logins.clients.returning(),
+        }
     }
 
     /// Records that earlier verdicts were made under other limits.
@@ -322,12 +420,22 @@ impl Traffic {
 
     /// The listed clients with their largest sizes and their busiest seconds.
     pub(crate) fn clients_with_largest(&self) -> Vec<ClientRow> {
-        self.clients.latest()
+        let mut rows = self.clients.latest();
+        let logins = lock(&self.logins);
+        for row in &mut rows {
+            row.recent.logins = logins.of_client(&row.sums.client, row.sums.peer);
+        }
+        rows
     }
 
     /// The listed users, in no order.
     pub(crate) fn users(&self) -> Vec<UserSums> {
-        lock(&self.users).latest()
+        let mut rows = lock(&self.users).latest();
+        let logins = lock(&self.logins);
+        for row in &mut rows {
+            row.recent.logins = logins.of_user(&row.name);
+        }
+        rows
     }
 
     /// The largest sizes by user and address.
@@ -356,14 +464,8 @@ impl Traffic {
     }
 
     /// The oversized messages of the last hour with their verdicts, the newest first.
-    pub(crate) fn latest_oversized(&self) -> Vec<(NotedMessage, VerdictKind)> {
-        let noted = lock(&self.noted);
-        noted
-            .refused
-            .iter()
-            .rev()
-            .map(|it| (it.message.clone(), it.verdict))
-            .collect()
+    pub(crate) fn latest_oversized(&self) -> Vec<Refusals> {
+        lock(&self.noted).refused.iter().rev().cloned().collect()
     }
 
     /// The largest messages of the last day, the largest first.

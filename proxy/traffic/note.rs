@@ -129,6 +129,11 @@ impl Note {
         self.client.user.as_deref().filter(|_| self.is_verified)
     }
 
+    /// The vhost of its client. A client without one is in `/`.
+    pub(crate) fn vhost(&self) -> &str {
+        self.client.vhost.as_deref().unwrap_or("/")
+    }
+
     /// The name of its client in a sentence: the user, or else the client id.
     pub(crate) fn client_name(&self) -> Option<String> {
         self.client

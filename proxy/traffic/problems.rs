@@ -1,7 +1,7 @@
 //! Problems other than oversized messages, such as rejected clients and a faulty limits file.
 //!
 //! The problem of a client is forgotten after an hour. The problem of a file stays until the file is repaired,
-//! and a remote guest until sizegate restarts.
+//! a block until its last connection is free, and a remote guest until sizegate restarts.
 //! Each kind has a maximum of its own, so a flood of one kind hides no other.
 
 use std::net::IpAddr;
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use tracing::warn;
 
-use super::ProblemKind::{self, RemoteGuest};
+use super::ProblemKind::{self, Blocked, BrokerRefusedLogin, DroppedAfterDetach, RemoteGuest};
 use crate::lock::lock;
 use crate::names::{ConnectionFields, bounded, names};
 
@@ -53,6 +53,9 @@ pub(crate) struct ProblemReport {
     pub(crate) kind: String,
     /// The user, or else the client id, of a client that the broker has accepted.
     pub(crate) client: Option<String>,
+    /// The name in a refused login. Anybody can claim it, so the problem belongs to no user's row.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) claimed_name: Option<String>,
     /// The IP address of the latest client.
     pub(crate) peer: Option<IpAddr>,
     /// An error, a rule or an address.
@@ -72,11 +75,21 @@ impl ProblemReport {
         Self {
             kind: kind.to_owned(),
             client: None,
+            claimed_name: None,
             peer: None,
             text: bounded(text).into_owned(),
             count: 1,
             age_seconds: 0,
             node: None,
+        }
+    }
+
+    fn of_client(kind: &ProblemKind, fields: &ConnectionFields<'_>, text: &str) -> Self {
+        let [_, user, _, id, _] = names(fields).map(|name| name.filter(|name| !name.is_empty()));
+        Self {
+            client: user.or(id).map(Into::into),
+            peer: Some(fields.peer.ip()),
+            ..Self::new(kind.name(), text)
         }
     }
 
@@ -94,12 +107,68 @@ impl ProblemList {
     /// Records a problem of a client. Problems with the same kind, client and text are counted together.
     #[cold]
     pub(crate) fn add(&self, kind: ProblemKind, fields: &ConnectionFields<'_>, text: &str) {
-        let [_, user, _, id, _] = names(fields).map(|name| name.filter(|it| !it.is_empty()));
-        let mut problem = ProblemReport {
-            client: user.or(id).map(Into::into),
-            peer: Some(fields.peer.ip()),
-            ..ProblemReport::new(kind.name(), text)
+        let problem = ProblemReport::of_client(&kind, fields, text);
+        self.count(kind, problem);
+    }
+
+    /// Records a login that the broker has refused. Its text has the claimed name, so that each view shows that.
+    pub(crate) fn add_refused_login(&self, fields: &ConnectionFields<'_>, why: &str) {
+        let [.., claimed] = names(fields);
+        let claimed_name = claimed.filter(|name| !name.is_empty()).map(String::from);
+        let text = match &claimed_name {
+            Some(name) => format!("as {name}: {why}"),
+            None => format!("without a name: {why}"),
         };
+
+        let problem = ProblemReport {
+            claimed_name,
+            ..ProblemReport::of_client(&BrokerRefusedLogin, fields, &text)
+        };
+        self.count(BrokerRefusedLogin, problem);
+    }
+
+    /// Records messages that have arrived on a channel or link that sizegate had closed.
+    pub(crate) fn add_dropped(
+        &self,
+        fields: &ConnectionFields<'_>,
+        address: Option<&str>,
+        messages: u64,
+    ) {
+        let problem = ProblemReport {
+            count: messages,
+            ..ProblemReport::of_client(&DroppedAfterDetach, fields, address.unwrap_or_default())
+        };
+        self.count(DroppedAfterDetach, problem);
+    }
+
+    /// Counts a blocked connection until [`Self::remove_blocked`] gets the text of the returned problem.
+    pub(crate) fn add_blocked(&self, reason: &str) -> ProblemReport {
+        let new = ProblemReport::new(Blocked.name(), reason);
+        let mut list = self.current();
+
+        // With too many reasons, the last one stands for all further ones.
+        let blocks = list.iter_mut().filter(|known| known.kind == Blocked);
+        for (number, known) in (1..).zip(blocks) {
+            if known.report.text == new.text || number == MAX_OF_KIND {
+                known.report.count += 1;
+                return known.report.clone();
+            }
+        }
+
+        list.push(Problem::new(Blocked, new.clone()));
+        new
+    }
+
+    pub(crate) fn remove_blocked(&self, text: &str) {
+        lock(&self.0).retain_mut(|known| {
+            if known.kind == Blocked && known.report.text == text {
+                known.report.count -= 1;
+            }
+            known.report.count > 0
+        });
+    }
+
+    fn count(&self, kind: ProblemKind, mut problem: ProblemReport) {
         let mut list = self.current();
         let is_of_kind = |known: &Problem| known.report.is(&kind);
         if let Some(at) = list.iter().position(|known| known.report.is_like(&problem)) {
@@ -184,5 +253,5 @@ impl ProblemList {
 /// A client that reconnects must not fill the log.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// The most problems of one kind. With the longest texts, they take 11 KiB.
-pub(super) const MAX_OF_KIND: usize = 16;
+pub(crate) const MAX_OF_KIND: usize = 16;
 const KEPT: Duration = Duration::from_secs(60 * 60);

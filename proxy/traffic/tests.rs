@@ -247,7 +247,12 @@ fn repeated_refusals_are_one_entry_and_the_oldest_leaves() {
     for size in [200, 300, 300] {
         refuse("again", size);
     }
-    let (refused, _): (Vec<_>, Vec<_>) = traffic.latest_oversized().into_iter().unzip();
+    let refused = Vec::from_iter(
+        traffic
+            .latest_oversized()
+            .into_iter()
+            .map(|entry| entry.message),
+    );
     let [entry] = &refused[..] else {
         panic!("{refused:?}")
     };
@@ -255,7 +260,12 @@ fn repeated_refusals_are_one_entry_and_the_oldest_leaves() {
     for address in 0..MOST_MESSAGES {
         refuse(&format!("{address}"), 200);
     }
-    let (refused, _): (Vec<_>, Vec<_>) = traffic.latest_oversized().into_iter().unzip();
+    let refused = Vec::from_iter(
+        traffic
+            .latest_oversized()
+            .into_iter()
+            .map(|entry| entry.message),
+    );
     assert_eq!(refused.len(), MOST_MESSAGES);
     assert_eq!(refused[0].address, format!("{}", MOST_MESSAGES - 1));
     assert!(refused.iter().all(|it| it.address != "again"));
@@ -563,7 +573,7 @@ async fn problems_are_counted_limited_by_kind_and_forgotten() {
     );
     (0..3).for_each(|_| list.add(ProblemKind::Tls, &fields_of("u"), "same"));
     (0..99).for_each(|it| list.add(ProblemKind::Malformed, &fields_of("u"), &it.to_string()));
-    assert_eq!(list.report().len(), problems::MAX_OF_KIND + 2);
+    assert_eq!(list.report().len(), MAX_OF_KIND + 2);
     assert_eq!(list.report().last().unwrap().count, 3);
     (0..2).for_each(|_| list.add_remote_guest(&fields_of("guest")));
     tokio::time::advance(Duration::from_secs(HOUR)).await;

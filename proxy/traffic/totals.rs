@@ -6,12 +6,13 @@
 use gate::{Direction, Histogram};
 use tokio::time::Instant;
 
-use super::Figures;
 use super::history::{History, Period, Sums};
+use super::{Figures, Load, Loads};
 
 #[derive(Debug, Default)]
 pub(super) struct Totals {
     directions: [DirectionTotals; 2],
+    denied_before: History<Loads>,
     /// The last reload of the limits.
     reloaded: Option<Instant>,
 }
@@ -26,7 +27,8 @@ struct DirectionTotals {
 
 impl Totals {
     /// Keeps the sums at the beginning of a period. `all` are the messages since the start, by direction.
-    pub(super) fn begin(&mut self, period: Period, all: [Sums; 2]) {
+    pub(super) fn begin(&mut self, period: Period, all: [Sums; 2], denied: Loads) {
+        self.denied_before.begin(period, denied);
         for (totals, all) in self.directions.iter_mut().zip(all) {
             totals.all_before.begin(period, all);
             totals
@@ -50,6 +52,11 @@ impl Totals {
             totals.over_default = Sums::default();
             totals.over_default_before = History::default();
         }
+    }
+
+    /// The refused messages of the last hour and the last day, from those since the start.
+    pub(super) fn denied(&self, now: Loads) -> Figures<Load> {
+        self.denied_before.loads(now)
     }
 
     pub(super) fn reloaded(&self) -> Option<Instant> {

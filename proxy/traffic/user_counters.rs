@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 use gate::{Direction, Meter};
 
+use super::figures::SharedLoads;
 use super::histogram::plausible;
 use super::{ByDirection, Load, Loads, Tally};
 
@@ -17,6 +18,7 @@ pub(super) struct UserCounters(pub(super) Option<Arc<Counters>>);
 #[derive(Debug, Default)]
 pub(super) struct Counters {
     counts: Counts<AtomicU64>,
+    pub(super) denied: SharedLoads,
     is_listed: AtomicBool,
     /// Without a row: the traffic with which it has applied for one, and the period in which it first did, from 1.
     offered_bytes: AtomicU64,
@@ -99,6 +101,7 @@ impl Counters {
 
     /// Moves its counts into the counters of a row.
     pub(super) fn move_into(&self, row: &Self, period: u64) {
+        row.denied.add(self.denied.take());
         let counts = self.restart(period);
         for direction in Direction::ALL {
             let (sum, own) = (row.counts.of(direction), counts.of(direction));
@@ -127,8 +130,13 @@ impl Counters {
         })
     }
 
+    pub(super) fn forwarded(&self) -> Loads {
+        self.loads().since(self.denied.read())
+    }
+
     /// Begins at zero, and returns the earlier counts.
     fn restart(&self, period: u64) -> Counts {
+        self.denied.take();
         self.offered_bytes.store(0, Relaxed);
         self.offered_messages.store(0, Relaxed);
         self.first_period.store(period, Relaxed);

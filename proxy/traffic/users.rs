@@ -10,11 +10,12 @@ use std::time::Duration;
 
 use gate::Direction;
 
-use super::activity::Activity;
+use super::activity::{Activity, Recent};
 use super::histogram::plausible;
-use super::history::{History, Period};
+use super::history::{History, Period, may_cover};
 use super::pace::{Busiest, Pace};
-use super::timeline::{Displaced, Party, Ranking};
+use super::sampler::RENEWAL;
+use super::timeline::{Displaced, Party, Ranked};
 use super::user_counters::{Counters, Counts, UserCounters};
 use super::weight::{Weight, lightest};
 use super::{Figures, Load, Loads, Note, Peaks, Sighting, Tally};
@@ -33,6 +34,9 @@ pub(super) struct ListedUsers {
     displaced: Displaced,
     /// The parts of an hour that have begun.
     periods: u64,
+    /// The current minute, and the last one in which a user was seen without a row.
+    minute: u32,
+    missed_at: u32,
 }
 
 type Rows = HashMap<Box<str>, Box<ListedUser>>;
@@ -44,6 +48,10 @@ struct ListedUser {
     handicap: Weight,
     peaks: Peaks,
     history: History<Counts>,
+    denied_before: History<Loads>,
+    /// The last minute whose messages it may lack.
+    missed_at: u32,
+    has_several_vhosts: bool,
     pace: Pace,
     activity: Activity,
 }
@@ -55,8 +63,7 @@ pub(crate) struct UserSums {
     pub(crate) peaks: Peaks,
     pub(crate) counts: Figures<Tally>,
     pub(crate) busiest: Busiest,
-    /// The messages of the last seconds.
-    pub(crate) recent: Loads,
+    pub(crate) recent: Recent,
 }
 
 impl ListedUser {
@@ -66,6 +73,9 @@ impl ListedUser {
             handicap,
             peaks: Peaks::default(),
             history: History::default(),
+            denied_before: History::default(),
+            missed_at: 0,
+            has_several_vhosts: false,
             pace: Pace::default(),
             activity: Activity::default(),
         })
@@ -107,6 +117,10 @@ impl ListedUsers {
         } else {
             own.offer(period)
         };
+        // Other connections of a user without a row count for themselves, until their next sample within an hour.
+        let may_have_missed =
+            self.row(name).is_none() && may_cover(self.missed_at, self.minute).day;
+        let minute = self.minute.max(1);
         if !self.largest.contains_key(name) {
             let sizes = Direction::ALL.map(|it| if it == note.direction { note.size } else { 0 });
             // A message is counted with its last byte, which may come after its sample.
@@ -114,13 +128,23 @@ impl ListedUsers {
             self.find_row(name, sizes, Load { bytes, ..further });
         }
         let Some(user) = self.row(name) else {
+            self.missed_at = minute;
             return;
         };
+
+        if may_have_missed {
+            user.missed_at = minute + RENEWAL / 60;
+        }
+        user.has_several_vhosts |= user
+            .peaks
+            .sightings()
+            .next()
+            .is_some_and(|known| known.note.vhost() != note.vhost());
         user.peaks.add(&Sighting::of(note));
         if !is_shared {
             if has_waited {
                 user.pace.skip(own.messages());
-                user.activity.skip(own.loads());
+                user.activity.skip(own.forwarded());
             }
             own.move_into(&user.counters, period);
             *own = Arc::clone(&user.counters);
@@ -194,13 +218,14 @@ impl ListedUsers {
         self.displaced.add(
             &Party::User(name.into()),
             &user.activity,
-            user.counters.loads(),
+            user.counters.forwarded(),
         );
         user.counters.unlist(self.periods + 1);
+        self.missed_at = self.minute.max(1);
     }
 
-    /// The busiest users of the current slot.
-    pub(super) fn ranking(&self, period: Period) -> Ranking {
+    /// The users of the current slot.
+    pub(super) fn in_slot(&self, period: Period) -> Ranked {
         let rows = self
             .largest
             .iter()
@@ -208,14 +233,14 @@ impl ListedUsers {
             .map(|(name, user)| {
                 (
                     Party::User(name.to_string()),
-                    user.activity.in_slot(period, user.counters.loads()),
+                    user.activity.in_slot(period, user.counters.forwarded()),
                 )
             });
-        self.displaced.ranking(period, rows.collect())
+        self.displaced.in_slot(period, rows.collect())
     }
 
-    /// Begins the next slot, and returns the busiest users of the one that ends.
-    pub(super) fn end_slot(&mut self, period: Period) -> Ranking {
+    /// Begins the next slot, and returns the users of the one that ends.
+    pub(super) fn end_slot(&mut self, period: Period) -> Ranked {
         let rows = self.largest.iter_mut().chain(&mut self.heaviest);
         let rows = rows.map(|(name, user)| {
             (
@@ -227,10 +252,11 @@ impl ListedUsers {
     }
 
     /// Records the messages of the second that has ended.
-    pub(super) fn end_second(&mut self, lasted: Duration) {
+    pub(super) fn end_second(&mut self, lasted: Duration, minute: u32) {
+        self.minute = minute;
         for user in self.largest.values_mut().chain(self.heaviest.values_mut()) {
             user.pace.end_second(user.counters.messages(), lasted);
-            user.activity.end_second(user.counters.loads());
+            user.activity.end_second(user.counters.forwarded());
         }
     }
 
@@ -242,6 +268,8 @@ impl ListedUsers {
         for rows in [&mut self.largest, &mut self.heaviest] {
             rows.retain(|_, user| {
                 user.history.begin(period, user.counters.read());
+                user.denied_before
+                    .begin(period, user.counters.denied.read());
                 user.pace.begin(period);
                 if period == Period::Hour {
                     let weight = user.weight();
@@ -262,7 +290,13 @@ impl ListedUsers {
                 peaks: user.peaks.clone(),
                 counts: user.latest(),
                 busiest: user.pace.busiest(user.counters.messages()),
-                recent: user.activity.recent(user.counters.loads()),
+                recent: Recent {
+                    loads: user.activity.recent(user.counters.forwarded()),
+                    denied: user.denied_before.loads(user.counters.denied.read()),
+                    is_partial: may_cover(user.missed_at, self.minute),
+                    logins: None,
+                    has_several_vhosts: user.has_several_vhosts,
+                },
             });
         users.collect()
     }

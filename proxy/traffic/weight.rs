@@ -23,6 +23,13 @@ impl Weight {
         }
     }
 
+    pub(super) fn at_most(self, other: Self) -> Self {
+        Self {
+            bytes: self.bytes.min(other.bytes),
+            messages: self.messages.min(other.messages),
+        }
+    }
+
     /// Whether it is higher by bytes or by messages.
     pub(super) fn exceeds(self, other: Self) -> bool {
         self.bytes > other.bytes || self.messages > other.messages
@@ -113,6 +120,6 @@ pub(super) fn lightest<K>(mut rows: Vec<(K, Weight)>, chatty: usize) -> Option<(
 }
 
 /// Fewer messages earn no row, so that a quiet site keeps all rows for the most bytes.
-const MIN_MESSAGES: i64 = 256;
+pub(super) const MIN_MESSAGES: i64 = 256;
 /// The part of its weight that a row loses in each period: half of it in seven hours.
 const FORGOTTEN: i64 = 32;

@@ -1,9 +1,11 @@
 // The program's page in Chromium. The page's clock stands still until a test advances it.
 
 /** @import { Page, Route } from "playwright-core" */
+/** @import { Report } from "../../proxy/tools/top/page/report.js" */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { after, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
 import { busySite } from "./busy-site.mjs";
 import { startBroker } from "./mqtt.mjs";
 import { startSizegate, stopAll } from "./processes.mjs";
@@ -81,6 +83,19 @@ function recordRequests() {
     requests.push(String(url).replace(location.origin, ""));
     return original(url, options);
   };
+}
+
+const POLL_MS = 100;
+
+/** @type {(url: string, isReady: (report: Report) => boolean) => Promise<Report>} */
+export async function reportWhen(url, isReady) {
+  const deadline = performance.now() + DEADLINE_MS;
+  for (;;) {
+    assert.ok(performance.now() < deadline, `no report satisfies ${isReady}`);
+    const report = await (await fetch(`${url}live.json?suggestion=no`)).json();
+    if (isReady(report)) return report;
+    await setTimeout(POLL_MS);
+  }
 }
 
 export class Visit {

@@ -31,13 +31,17 @@ export function busySite() {
   for (const row of [users[2], orders]) {
     row.refusals = times(31, at => at);
     row.sent.hour.refused = 45;
+    row.sent.denied.hour.messages = 45;
   }
   for (const row of [users[4], sensor]) {
     Object.assign(row, { refusals: [31], problems: [0], may_withhold: true });
     row.sent.hour.refused = 1;
+    row.sent.denied.hour.messages = 1;
   }
   const overDefault = /** @type {const} */ ({ kind: "refused", severity: "alarm", detail: "", limit: MI, rule: DEFAULT });
-  return {
+  return withTerms({
+    search: { terms: [], largest: [], problems: [] },
+    denied: { sent: denied(46), received: denied(0) },
     version: "1.2.3", listen: ["10.0.9.1:5672"], uptime_seconds: 3 * 86_400 + 30, reload_age_seconds: null,
     covered_seconds: { hour: 3600, day: 86_400 }, connections: 345, broker_reachable: true,
     dry_run: false, enforcement: "enforced", advertises_limits: true, has_users: true, has_vhosts: true,
@@ -79,12 +83,33 @@ export function busySite() {
     no_match_notes: ["The table of clients is full. Follow one client with --debug-for."],
     exact_from: [0, 0],
     suggestion: "--max-message-size 4Mi\n",
-  };
+  });
 }
+
+/**
+ * Lets the filter find each row by its own names. filter.mjs tests the program's terms.
+ * @type {(report: Report) => Report}
+ */
+function withTerms(report) {
+  const { search, timeline } = report;
+  /** @param {{name: string}} row */
+  const index = ({ name }) => {
+    const terms = [`text:${name}`, ...USERS.filter(({ user }) => name.startsWith(user)).map(({ vhost }) => `vhost:${vhost}`)];
+    const known = search.terms.findIndex(([first]) => first === terms[0]);
+    return [known < 0 ? search.terms.push(terms) - 1 : known];
+  };
+  const busy = [...timeline.hour, ...timeline.day].flatMap(({ senders }) => [...senders.users, ...senders.clients]);
+  for (const row of [...report.by_user, ...report.by_client, ...report.oversized, ...report.attention, ...busy]) row.found_by = index(row);
+  search.largest = report.largest.map(index);
+  return report;
+}
+
+/** @param {number} messages */
+const denied = messages => ({ hour: { messages, bytes: 0 }, day: { messages, bytes: 0 } });
 
 /** @type {(usage: typeof USERS[number], name: string, from: string) => Group} */
 const group = (usage, name, from) => ({
-  name, from, user: usage.user, vhosts: [usage.vhost],
+  name, from, user: usage.user, vhosts: [usage.vhost], protocol: "amqp091", connections: 1, logins: 2, is_lower_bound: { hour: false, day: false },
   sent: { ...traffic(usage), largest_address: `${usage.user}/data` },
   received: traffic(IDLE),
 });
@@ -95,7 +120,7 @@ function traffic({ rate, pace, largest, limit, rule }) {
   const sums = seconds => ({ messages: Math.round(pace * seconds), bytes: Math.round(rate * seconds), refused: 0 });
   return {
     bytes_per_second: rate, messages_per_second: pace, hour: sums(3600), day: sums(86_400), limit, rule,
-    largest, largest_age_seconds: 180, largest_is_earlier: { hour: false, day: false },
+    largest, largest_age_seconds: 180, largest_is_earlier: { hour: false, day: false }, denied: denied(0),
     limit_percent: limit ? Math.ceil(100 * largest / limit) : undefined,
     standing: largest > limit ? "over" : largest > 0.8 * limit ? "near" : undefined,
     peak_messages_per_second: { hour: Math.ceil(2 * pace), day: Math.ceil(3 * pace) },
@@ -144,12 +169,18 @@ function slot(slotsAgo, length) {
     return { name, user, vhost, peer: "10.0.8.8", bytes: (isBurst ? burst : rate) * seconds, messages: pace * seconds };
   }).sort((one, other) => other.bytes - one.bytes);
   const sent = clients.reduce((sum, busy) => sum + busy.bytes, 0);
+  const none = { messages: 0, bytes: 0 };
+  const idle = { clients: [], users: [], forwarded: none, unattributed: none, unattributed_to_users: none };
+  const refused = slotsAgo === 3 ? 45 : 0;
   return {
     age_seconds: slotsAgo * length + 30,
     seconds,
-    sent: { messages: 252 * seconds, bytes: sent, refused: slotsAgo === 3 ? 45 : 0 },
+    sent: { messages: 252 * seconds + refused, bytes: sent, refused },
     received: { messages: 0, bytes: 0, refused: 0 },
-    senders: { clients, users: clients.map(({ user = "", bytes, messages }) => ({ name: user, bytes, messages })) },
-    receivers: { clients: [], users: [] },
+    senders: {
+      ...idle, forwarded: { messages: 252 * seconds, bytes: sent },
+      clients, users: clients.map(({ user = "", bytes, messages }) => ({ name: user, bytes, messages })),
+    },
+    receivers: idle,
   };
 }

@@ -3,6 +3,7 @@
 
 import "./views.mjs";
 import "./tables.mjs";
+import "./filter.mjs";
 import "./refresh.mjs";
 import "./accessibility.mjs";
 import "./real.mjs";

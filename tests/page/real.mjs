@@ -9,23 +9,9 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { pipeline } from "node:stream";
-import { setTimeout } from "node:timers/promises";
-import { DEADLINE_MS, VIEWS, broker, idle, pageTest } from "./browser.mjs";
+import { VIEWS, broker, idle, pageTest, reportWhen } from "./browser.mjs";
 import { publish } from "./mqtt.mjs";
 import { DEMO, PROGRAM, start, startSizegate } from "./processes.mjs";
-
-const POLL_MS = 100;
-
-/** @type {(url: string, isReady: (report: Report) => boolean) => Promise<Report>} */
-async function reportWhen(url, isReady) {
-  const deadline = performance.now() + DEADLINE_MS;
-  for (;;) {
-    assert.ok(performance.now() < deadline, `no report satisfies ${isReady}`);
-    const report = await (await fetch(`${url}live.json?suggestion=no`)).json();
-    if (isReady(report)) return report;
-    await setTimeout(POLL_MS);
-  }
-}
 
 /** @type {(report: Report, client: string) => boolean} */
 const isInTimeline = (report, client) => report.timeline.hour.some(slot => slot.senders.clients.some(busy => busy.name.includes(client)));

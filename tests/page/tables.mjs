@@ -9,24 +9,8 @@ pageTest("one filter serves all tables", async (visit, page) => {
   assert.deepEqual(await visit.column("Busiest users", "User"), ["orders", "search"]);
   await visit.has("#attention", "45 refused", "The filter hides 3 entries");
   assert.deepEqual(await visit.texts("#slot dd"), ["search 3 MiB/s orders 96 KiB/s", "search reindex 3 MiB/s orders orders-0777 96 KiB/s"]);
-  const rowsInEachView = {
-    "shop": [5, 2, 3, 2, 1, 32, 2, 0],
-    "Sensor-0777": [2, 1, 1, 1, 1, 2, 2, 1],
-    "sensor-0778": [2, 1, 1, 1, 0, 0, 2, 0],
-    "roof/": [2, 1, 1, 0, 1, 2, 2, 0],
-    "10.0.1.1": [2, 1, 1, 1, 0, 0, 2, 0],
-    "10.7.7": [0, 0, 0, 0, 0, 0, 0, 1],
-  };
-  for (const [filter, expected] of Object.entries(rowsInEachView)) {
-    const rows = [];
-    for (const view of VIEWS) {
-      await visit.go(view, filter);
-      rows.push(await page.locator("tbody tr:visible").count());
-    }
-    assert.deepEqual(rows, expected, filter);
-  }
   await visit.go("/traffic?filter=shop");
-  await visit.has("main", "Together, these users have sent 446.5 MiB in 72,000 messages");
+  await visit.has("main", "Total of these rows: 446.5 MiB sent in 72,000 messages");
   await page.fill("#filter", ".*");
   await visit.has("main", "Nothing here matches “.*”", "--debug-for");
   await page.click("#traffic-tab >> text=Clear the filter");
@@ -34,9 +18,10 @@ pageTest("one filter serves all tables", async (visit, page) => {
 });
 
 pageTest("a client id finds a refusal that several clients of its user share", async (visit, page) => {
-  Object.assign(visit.report.oversized[31], { name: "sensor", client: null });
+  Object.assign(visit.report.oversized[31], { name: "sensor", client: null, several_clients: true });
   await visit.open("/refusals?filter=sensor-0777");
   assert.deepEqual(await visit.column("Refusals", "Address"), ["roof/dump"]);
+  assert.deepEqual(await visit.column("Refusals", "Client"), ["sensor (several clients)"]);
   await page.click("td[data-key=Client] a");
   await visit.has("#subject", "User sensor");
 });

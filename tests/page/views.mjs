@@ -93,6 +93,8 @@ pageTest("the limits have the histogram, its slider and the suggestion", async (
   Object.assign(visit.report, { exact_from: [2 ** 20, 0], reload_age_seconds: 120, suggestion: "--max-message-size 8Mi" });
   await visit.refresh();
   await visit.has("#effect", "512 KiB would refuse at most 146", "only since the reload 2 min ago");
+  await page.press("#limit", "ArrowRight");
+  await visit.has("#effect", "1 MiB would refuse at least 46");
   assert.deepEqual(await visit.requests(), ["/live.json?suggestion=no", "/live.json", "/live.json?suggestion=no"]);
 
   await page.click("#update");
@@ -123,4 +125,22 @@ pageTest("a name opens its details, and Escape returns to it", async (visit, pag
   await visit.has("dialog", "Users camera", "38 % of 4 MiB");
   await page.click("dialog >> text=--limit user:camera=4Mi");
   await visit.has("dialog", "Applied yes", "camera 610 KiB/s");
+});
+
+pageTest("a block, an ended dry run and an incomplete figure are each called by their name", async (visit, page) => {
+  const { report } = visit;
+  const { senders } = report.timeline.hour[49];
+  report.blocked_reason = "<b>low on disk";
+  report.denied.sent.hour.messages = 1;
+  report.by_user[2].sent.denied.hour.messages = 0;
+  senders.unattributed = { messages: 1, bytes: senders.forwarded.bytes / 4 };
+  Object.assign(report.by_client[40], { logins: 900, is_lower_bound: { hour: true, day: true } });
+  await visit.open();
+  await visit.has("#state", "345 the broker blocks publishers: <b>low on disk", "Refused in the last hour 1 of");
+  await visit.has("#slot", "Users search 3 MiB/s", "search reindex ≥ 3 MiB/s", "25 % unattributed");
+  assert.deepEqual(await visit.column("Busiest users", "Refused"), ["0", "0", "0", "0", "1"]);
+
+  await visit.go("/traffic?by=clients");
+  await page.click("th >> text='Logins'");
+  await visit.has("tbody tr:first-child", "sensor sensor-0783 ≥ 840 KiB", "amqp091 1 900");
 });

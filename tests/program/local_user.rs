@@ -86,7 +86,7 @@ fn a_remote_client_without_a_name_fails_only_once_the_broker_is_known_as_rabbitm
         );
         assert_eq!(checks(&sidecar, "logins").contains(REMOTE), is_recorded);
     }
-    assert!(printed(&sidecar, &["top", "--once"]).contains("PROBLEMS: none"));
+    assert!(printed(&sidecar, &["top", "--once"]).contains("PROBLEMS: broker refused login\n"));
     for (product, status) in [("LavinMQ", "unknown"), ("RabbitMQ", "fail")] {
         let table = long(&[short("product"), vec![b'S'], long(product.as_bytes())].concat());
         let mut steps = greeting("amqp091");

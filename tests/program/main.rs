@@ -17,6 +17,8 @@
 use support::{self, generate};
 
 mod admin;
+#[cfg(target_os = "linux")]
+mod blame;
 mod bulk;
 mod cli;
 mod connection;

@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::{Read, Write};
 use std::os::unix::process::ExitStatusExt;
-use std::process::{Child, ExitStatus};
+use std::process::{Child, Command, ExitStatus};
 
 use rustix::process::{Pid, Signal, kill_process};
 use rustix::pty::{OpenptFlags, ioctl_tiocgptpeer, openpt, unlockpt};
@@ -36,30 +36,34 @@ impl Drop for Top {
 
 impl Terminal {
     fn open(words: &[&str], no_color: &str) -> Self {
+        let mut terminal = Self::start(
+            program()
+                .arg("top")
+                .args(words)
+                .env("TERM", "xterm")
+                .env("NO_COLOR", no_color),
+        );
+        terminal.expect("", "q quit");
+        terminal
+    }
+
+    fn start(command: &mut Command) -> Self {
         let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
         let master = File::from(openpt(flags).unwrap());
         unlockpt(&master).unwrap();
         rustix::io::ioctl_fionbio(&master, true).unwrap();
         let peer = || ioctl_tiocgptpeer(&master, flags).unwrap();
-        let mut command = program();
-        command
-            .arg("top")
-            .args(words)
-            .env("TERM", "xterm")
-            .env("NO_COLOR", no_color);
         let top = Top(command
             .stdin(peer())
             .stdout(peer())
             .stderr(peer())
             .spawn()
             .unwrap());
-        let mut terminal = Self {
+        Self {
             top,
             master,
             emulator: vt100::Parser::new(50, 160, 0),
-        };
-        terminal.expect("", "q quit");
-        terminal
+        }
     }
 
     fn wait_until(&mut self, what: &str, is_shown: impl Fn(&vt100::Screen) -> bool) {
@@ -188,4 +192,47 @@ fn a_filter_works_with_once_and_with_a_snapshot_but_not_with_json() {
             .code(),
         Some(64)
     );
+}
+
+#[test]
+fn top_obeys_its_keys_after_pasted_text() {
+    let (_site, listen) = site(&[], &[]);
+    let text = "z".repeat(3_000);
+    for keys in [
+        format!("{text}q"),
+        format!("/{text}\x03"),
+        "\x1b[200~a/b\x1b[201~q".into(),
+        "\x1b[200~a\x03".into(),
+    ] {
+        let mut terminal = Terminal::open(&[&listen], "");
+        terminal.expect("/\x1b[200~quay\r\x1b[201~\r", "Filter: quay   Esc");
+        terminal.master.write_all(keys.as_bytes()).unwrap();
+        assert!(terminal.restored().success());
+    }
+}
+
+#[test]
+fn a_dumb_terminal_gets_the_tables_once() {
+    let (_site, listen) = site(&[], &[]);
+    let mut terminal = Terminal::start(program().args(["top", &listen]).env("TERM", "dumb"));
+    terminal.expect("", "LEGEND");
+    assert!(terminal.restored().success());
+}
+
+#[test]
+fn top_ends_when_its_parent_script_is_killed() {
+    let (_site, listen) = site(&[], &[]);
+    let top = program();
+    let mut terminal = Terminal::start(
+        Command::new("sh")
+            .args(["-c", "\"$@\"; exit", "sh"])
+            .arg(top.get_program())
+            .args(top.get_args())
+            .args(["top", &listen])
+            .env("TERM", "xterm"),
+    );
+    terminal.expect("", "q quit");
+
+    terminal.top.0.kill().unwrap();
+    terminal.wait_until("the former screen", |screen| !screen.alternate_screen());
 }

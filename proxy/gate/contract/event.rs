@@ -57,6 +57,12 @@ pub enum Notice {
     },
     /// A worker has acknowledged its job without waiting for the nack of its result, so its channel was closed.
     JobKept,
+    /// The broker has refused the login, for this reason.
+    LoginRefused(Box<str>),
+    /// The broker has stopped reading the client's messages, for this reason.
+    Blocked(Box<str>),
+    /// The broker reads the client's messages again.
+    Unblocked,
 }
 
 /// What a broker has shown about a size limit of its own.

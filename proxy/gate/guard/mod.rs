@@ -435,6 +435,11 @@ impl Guard {
         self.events.pop()
     }
 
+    /// Whether the relay has been told how the login has ended.
+    pub(crate) fn has_reported_login(&self) -> bool {
+        self.has_reported_login
+    }
+
     fn may_stop_reading(&self) -> bool {
         self.only_observes() && self.reading != Reading::Rewriting
     }

@@ -36,13 +36,22 @@ impl Unlogged {
         fields: &ConnectionFields<'_>,
     ) {
         let add = |event| _ = services.refusals.add(Instant::now(), fields, event);
+        let problems = services.traffic.problems();
         match self {
             Self::OverLimit(refusal, hints) => {
                 log_refusal(refusal, hints, gate, protocol, services, fields)
             }
-            Self::Dropped(messages) => add(RefusalEvent::Dropped(messages)),
+            Self::Dropped(lost) => {
+                problems.add_dropped(fields, lost.address.as_deref(), lost.messages);
+                add(RefusalEvent::Dropped(lost));
+            }
             Self::Permitted(line) => line.log(fields),
-            Self::NotAccepted(lost) => add(RefusalEvent::NotAccepted(lost)),
+            Self::NotAccepted(lost) => {
+                if lost.outcome == "dropped" {
+                    problems.add_dropped(fields, lost.address.as_deref(), lost.messages);
+                }
+                add(RefusalEvent::NotAccepted(lost));
+            }
             Self::ControlOverLimit(it) => Incident::ControlOversize(it).report(services, fields),
             Self::Malformed(side, what) => {
                 Incident::Malformed(side, &what).report(services, fields)

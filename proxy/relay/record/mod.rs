@@ -14,12 +14,12 @@ use std::sync::Arc;
 
 use gate::contract::{Ceiling, LoginOutcome};
 use gate::internal::{
-    ControlExcess, GateEvent, Hints, JudgedMessage, LimitSign, Observer, RelayGate, is_debugged,
-    is_management,
+    ControlExcess, GateEvent, Hints, JudgedMessage, LimitSign, Notice, Observer, RelayGate,
+    is_debugged, is_management,
 };
 use gate::{
-    Direction, Ending, Limits, Meter, NotAccepted, OwnChanges, PerSide, Reason, Refusal, Side,
-    VerdictKind,
+    Direction, Ending, Limits, Meter, NotAccepted, OwnChanges, PerSide, Phase, Reason, Refusal,
+    Side, VerdictKind,
 };
 use tokio::time::Instant;
 
@@ -32,7 +32,7 @@ use crate::cli::Flags;
 use crate::services::Services;
 use crate::telemetry::{
     self, ActiveConnection, ConnectionFields, ConnectionSummary, ConnectionTraffic, Incident,
-    MessageLine, Milestone, ProtocolMetrics, QuotaEvent, UNKNOWN,
+    MessageLine, Milestone, NoticeState, ProtocolMetrics, QuotaEvent, UNKNOWN,
 };
 use crate::traffic::ProblemKind;
 use crate::transport::{self, Hop};
@@ -59,6 +59,7 @@ pub(super) struct ConnectionRecord {
     unlogged: Vec<Unlogged>,
     /// Faults of the peers, and lost pre-settled messages. They are logged after `unlogged`.
     faults: Vec<Unlogged>,
+    notices: NoticeState,
     broker: BrokerEvidence,
     tracer: Tracer,
     /// Whether the client has a loopback address, but has dialled another one.
@@ -114,6 +115,7 @@ impl ConnectionRecord {
             traffic: ConnectionTraffic::default(),
             unlogged: Vec::new(),
             faults: Vec::new(),
+            notices: NoticeState::default(),
             broker: BrokerEvidence::default(),
             tracer: Tracer::new(),
             is_behind_mesh: false,
@@ -213,10 +215,14 @@ impl ConnectionRecord {
             GateEvent::Login(login) => {
                 // The connection may have ended in the turn in which it was accepted. An AMQP 1.0 broker refuses
                 // a client with an open and a close.
-                let closed_by = gate.info().closed_by;
+                let info = gate.info();
                 self.details.is_accepted |= !matches!(login.outcome, LoginOutcome::Refused(_))
-                    && closed_by.is_none_or(|it| it.side == Side::Client);
+                    && info.closed_by.is_none_or(|it| it.side == Side::Client);
                 let fields = self.details.fields(Some(gate));
+                if let Some(limits) = gate.limits().filter(|_| fields.is_accepted) {
+                    let traffic = &self.services.traffic;
+                    traffic.log_in(&mut self.traffic, &fields, limits, info.advertised);
+                }
                 self.broker.record_login(login, &self.services, &fields);
                 if let Some(address) = self.broker.address() {
                     self.traffic.accepted_by(address);
@@ -254,7 +260,7 @@ impl ConnectionRecord {
         }
         for event in events {
             if let GateEvent::Notice(notice) = event {
-                telemetry::report_notice(notice, services, fields);
+                telemetry::report_notice(notice, &mut self.notices, services, fields);
             }
         }
     }
@@ -282,6 +288,15 @@ impl ConnectionRecord {
         let (services, fields) = (&self.services, &self.details.fields(Some(gate)));
         let (broker, reason) = (&mut self.broker, ending.reason);
         broker.check_answer(first_bytes, ending, services, fields);
+        // RabbitMQ explains a wrong password only to the libraries that ask for that.
+        if ending.side == Some(Side::Broker)
+            && matches!(reason, Reason::Closed | Reason::Reset)
+            && !(first_bytes.broker.is_empty() || broker.lacks_answer())
+            && gate.info().phase == Phase::Claimed
+        {
+            let notice = Notice::LoginRefused("connection closed without an answer".into());
+            telemetry::report_notice(&notice, &mut self.notices, services, fields);
+        }
         if ending.side == Some(Side::Broker)
             && matches!(reason, Reason::Closed | Reason::Reset)
             && gate.info().may_be_closed_for_size

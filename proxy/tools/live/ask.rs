@@ -76,7 +76,7 @@ impl Instance {
         let failed = |why: String| EarlyExit::failed(format!("sizegate {command}: {why}"));
         let found = match typed.map(listen_address).transpose().map_err(failed)? {
             None => socket::find().map_err(|it| failed(it.to_string()))?,
-            Some(wanted) => candidates(wanted.address, socket::find().unwrap_or_default()),
+            Some(wanted) => candidates(wanted.address, &socket::find().unwrap_or_default()),
         };
         match <[String; 1]>::try_from(found) {
             Ok([listen]) => Ok(Self { listen }),
@@ -105,7 +105,7 @@ impl Instance {
             let running = socket::find().unwrap_or_default();
             EarlyExit::failed(match error.kind() {
                 io::ErrorKind::ConnectionRefused if !running.is_empty() => format!(
-                    "no sizegate has {listen} as its first listener; running: {}",
+                    "no sizegate has {listen} as a listener, or it answers only its own user and root; running: {}",
                     running.join(" | ")
                 ),
                 _ => format!("no answer from sizegate on {listen}: {error}"),
@@ -119,16 +119,48 @@ impl Instance {
     }
 }
 
-/// The listeners that an address can mean: `:1883` finds `127.0.0.1:1883`, and `localhost:1883` finds `[::]:1883`.
-fn candidates(wanted: SocketAddr, mut running: Vec<String>) -> Vec<String> {
-    let is_meant = |it: SocketAddr| {
-        let is_local = it.ip().is_unspecified() || it.ip().is_loopback();
-        it.port() == wanted.port()
-            && (wanted.ip().is_unspecified() || wanted.ip().is_loopback() && is_local)
+/// The first listeners of the sizegates that an address can mean, or else that address.
+fn candidates(wanted: SocketAddr, running: &[String]) -> Vec<String> {
+    let exact = wanted.to_string();
+    let choose = |listeners_of: fn(&str) -> Vec<String>| {
+        let mut found = Vec::new();
+        for first in running {
+            let listeners = listeners_of(first);
+            if listeners.contains(&exact) {
+                return Some(vec![first.clone()]);
+            }
+            if listeners
+                .iter()
+                .any(|listen| listen.parse().is_ok_and(|own| can_mean(wanted, own)))
+            {
+                found.push(first.clone());
+            }
+        }
+        Some(found).filter(|found| !found.is_empty())
     };
-    running.retain(|it| it.parse().is_ok_and(is_meant));
-    if running.is_empty() || running.contains(&wanted.to_string()) {
-        return vec![wanted.to_string()];
+
+    // Only the first listener is known without a question.
+    choose(|first| vec![first.to_owned()])
+        .or_else(|| choose(ask_for_listeners))
+        .unwrap_or_else(|| vec![exact])
+}
+
+/// `:1883` finds `127.0.0.1:1883`, and `localhost:1883` finds `[::]:1883`.
+fn can_mean(wanted: SocketAddr, listen: SocketAddr) -> bool {
+    let is_local = listen.ip().is_unspecified() || listen.ip().is_loopback();
+    listen.port() == wanted.port()
+        && (wanted.ip().is_unspecified() || wanted.ip().is_loopback() && is_local)
+}
+
+/// All listeners of a sizegate; none if it does not answer.
+fn ask_for_listeners(first: &str) -> Vec<String> {
+    #[derive(Default, serde::Deserialize)]
+    struct Answer {
+        listen: Vec<String>,
     }
-    running
+
+    let json = socket::ask_for(first, Question::Listeners).unwrap_or_default();
+    serde_json::from_str::<Answer>(&json)
+        .unwrap_or_default()
+        .listen
 }

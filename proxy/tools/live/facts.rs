@@ -29,6 +29,8 @@ pub(crate) struct Facts {
 pub(crate) enum Question {
     Report(Suggestion),
     Snapshot,
+    /// Only the key `listen` of the report.
+    Listeners,
     /// The part of `sizegate verify` that only the running program knows.
     Checks,
 }
@@ -38,6 +40,7 @@ impl Facts {
     pub(crate) async fn answer(self, question: Question) -> String {
         let json = spawn_blocking(move || match question {
             Question::Report(suggestion) => self.full_report(suggestion).json(),
+            Question::Listeners => serde_json::json!({ "listen": self.listen }).to_string(),
             Question::Snapshot => self.snapshot(),
             // This needs a `Site`, which a program that serves the socket by itself does not have.
             Question::Checks => "null".to_owned(),
@@ -63,9 +66,10 @@ impl Facts {
         let problems = self.problems(&RuleUse::new(classes.iter().chain(&job_copies), policy));
         let (rules, unlisted_rules) = self.rules(policy);
         let oversized = traffic.latest_oversized().into_iter();
-        let oversized = oversized.map(|(message, verdict)| Oversized {
-            message,
-            verdict,
+        let oversized = oversized.map(|entry| Oversized {
+            message: entry.message,
+            verdict: entry.verdict,
+            has_several_clients: entry.has_several_clients,
             node: None,
         });
         Observed {
@@ -75,6 +79,7 @@ impl Facts {
             listen: self.listen.clone(),
             // No slot may begin after the uptime, so that is read later.
             timeline: Some(traffic.timeline(self.services.metrics.sums())),
+            live: Some(traffic.live_figures()),
             uptime: traffic.uptime(),
             covered: traffic.covered(),
             is_broker_reachable: self.services.metrics.is_upstream_up(),

@@ -62,6 +62,7 @@ async fn request(stream: &mut tokio::net::UnixStream) -> Question {
     match timeout(REQUEST_TIMEOUT, stream.read_u8()).await {
         Ok(Ok(WITHOUT_SUGGESTION)) => Question::Report(Suggestion::Omitted),
         Ok(Ok(SNAPSHOT)) => Question::Snapshot,
+        Ok(Ok(LISTENERS)) => Question::Listeners,
         Ok(Ok(CHECKS)) => Question::Checks,
         _ => Question::Report(Suggestion::Included),
     }
@@ -90,6 +91,7 @@ pub(super) fn ask_for(listen: &str, question: Question) -> io::Result<String> {
         Question::Report(Suggestion::Included) => &[],
         Question::Report(Suggestion::Omitted) => &[WITHOUT_SUGGESTION],
         Question::Snapshot => &[SNAPSHOT],
+        Question::Listeners => &[LISTENERS],
         Question::Checks => &[CHECKS],
     });
     _ = stream.shutdown(Shutdown::Write);
@@ -123,6 +125,8 @@ const WITHOUT_SUGGESTION: u8 = b'-';
 const SNAPSHOT: u8 = b's';
 /// The request of `sizegate verify`. Versions before 0.1.7 answer it with their report.
 const CHECKS: u8 = b'v';
+/// The request for the listeners. Versions up to 0.1.9 answer it with their report.
+const LISTENERS: u8 = b'l';
 /// The time for a request. The callers of version 0.1.1 send none, and get all facts after this time.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(100);
 /// The time for an answer.

@@ -1,32 +1,32 @@
 //! Builds the report from observations and the limits in force.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gate::policy::{AddressSyntax, Direction, Limit, Mode, Policy};
+use gate::policy::{Direction, Limit, Mode, Policy};
 use gate::protocols::{Advertise, Settings};
 use gate::{Histogram, VerdictKind};
 
-use super::marks::{Enforcement, MANY_USERS, NO_USER, with_marks};
+use super::marks::{Enforcement, with_marks};
 use super::observed::{Observed, Oversized};
 use super::report::{
-    AddressReport, ClientDirection, ClientName, ClientReport, Count, DirectionReport, FullReport,
-    GroupDirection, GroupReport, Latest, LiveReport, MessageReport, OtherLimit, OtherRefusal,
-    OtherRefusals, OversizedReport, RemoteGuestReport,
+    ClientName, Count, DirectionReport, FullReport, Latest, LiveReport, MessageReport, OtherLimit,
+    OtherRefusal, OtherRefusals, OversizedReport, RemoteGuestReport,
 };
+use super::rows::Rows;
+use super::search::Search;
 use super::text::window_text;
 use super::timeline::{Rate, slots};
 use super::watch_time;
-use crate::cli::counted;
 use crate::telemetry::{ClientKey, ClientSums, NotedMessage, Sums};
 use crate::tools::suggest::{Suggested, Watched, suggest};
 use crate::traffic::replay::Judge;
 use crate::traffic::{
-    Busiest, ByDirection, BySpan, ClientRow, Loads, MOST_CLIENTS, MOST_MESSAGES, Note, Peak, Peaks,
-    ProblemKind, ProblemReport, SizeClass, smallest_similar,
+    ByDirection, BySpan, ClientRow, MOST_CLIENTS, MOST_MESSAGES, Note, Peak, Peaks, ProblemKind,
+    ProblemReport,
 };
 
 /// Whether a report contains the suggested limits file. With many rules, that costs more than all other facts.
@@ -70,11 +70,8 @@ pub(crate) fn full_report(
     };
     let oversized = Vec::from_iter(observed.oversized.iter().map(oversized));
     let [sent, received] = Direction::ALL.map(|it| now.direction(it, *observed.all.of(it)));
-    let (clients, by_client) = observed
-        .clients
-        .iter()
-        .filter_map(|it| now.client(it))
-        .unzip();
+    let rows = Rows(&now);
+    let (clients, by_client) = rows.clients();
     let suggested = match suggestion {
         Suggestion::Included => now.suggest(),
         Suggestion::Omitted => Suggested::default(),
@@ -86,6 +83,11 @@ pub(crate) fn full_report(
         attention: Vec::new(),
         full_tables: Vec::new(),
         no_match_notes: Vec::new(),
+        blocked_reason: None,
+        search: Search::default(),
+        denied: observed.live.as_ref().map(|live| {
+            ByDirection::new(|direction| Latest::of(*live.denied.of(direction), |load| load))
+        }),
         report: LiveReport {
             version: observed.version.clone(),
             listen: observed.listen.clone(),
@@ -106,9 +108,9 @@ pub(crate) fn full_report(
         },
         remote_guest: remote_guest(&observed.problems),
         advertises_limits,
-        by_user: sorted(now.users()),
-        by_address: now.addresses(&observed.classes),
-        by_client: sorted(by_client),
+        by_user: rows.users(),
+        by_address: rows.addresses(),
+        by_client,
         counted_clients: observed.clients.len(),
         exact_from: [sent.1, received.1],
         reload_age_seconds: observed.since_reload.map(|age| age.as_secs()),
@@ -123,7 +125,7 @@ pub(crate) fn full_report(
             .map(|timeline| ByDirection::new(|it| Rate::of(*timeline.recent.of(it), timeline))),
         timeline: observed
             .timeline
-            .map(|it| slots(it, observed.uptime.as_secs())),
+            .map(|it| slots(it, observed.uptime.as_secs(), observed.clients.len())),
         rules: observed.rules,
         unlisted_rules: observed.unlisted_rules,
         problems: observed.problems,
@@ -131,12 +133,12 @@ pub(crate) fn full_report(
     })
 }
 
-struct Reporter<'a> {
-    policy: &'a Arc<Policy>,
+pub(super) struct Reporter<'a> {
+    pub(super) policy: &'a Arc<Policy>,
     judge: Judge,
-    advertises_limits: bool,
+    pub(super) advertises_limits: bool,
     /// Its clients are sorted, the one with the most bytes first.
-    observed: &'a Observed,
+    pub(super) observed: &'a Observed,
 }
 
 impl Reporter<'_> {
@@ -173,7 +175,7 @@ impl Reporter<'_> {
     }
 
     /// The limit in force: the one that the gate applied, unless there has been a reload since.
-    fn limit(&self, note: &Note) -> Limit {
+    pub(super) fn limit(&self, note: &Note) -> Limit {
         match note.reloads == self.observed.reloads {
             true => note.applied(),
             false => self.judge.limit(note),
@@ -198,7 +200,7 @@ impl Reporter<'_> {
     }
 
     /// The limit of the largest message of a user or client. Once it has sent under newer limits, those are shown.
-    fn peak_limit(&self, peak: &Peak) -> Limit {
+    pub(super) fn peak_limit(&self, peak: &Peak) -> Limit {
         let (largest, recent) = (&peak.largest.note, &peak.recent.note);
         // The gate's own verdict is better than a second lookup, because the gate also knew the token.
         if (&largest.client, &largest.address) == (&recent.client, &recent.address) {
@@ -209,7 +211,7 @@ impl Reporter<'_> {
     }
 
     /// The limit for messages without an address, and whether it applies to all others too.
-    fn general(&self, peaks: &Peaks, direction: Direction) -> Option<(Limit, bool)> {
+    pub(super) fn general(&self, peaks: &Peaks, direction: Direction) -> Option<(Limit, bool)> {
         let any = Direction::ALL.into_iter().find_map(|it| peaks.of(it))?;
         let limits = any.recent.note.limits(self.policy);
         Some(match peaks.of(direction).map(|it| &it.recent.note) {
@@ -223,174 +225,6 @@ impl Reporter<'_> {
                 !limits.heeds_addresses(direction),
             ),
         })
-    }
-
-    fn group(
-        &self,
-        name: &str,
-        from: String,
-        peaks: &Peaks,
-        counts: ByDirection<Latest<Count>>,
-        busiest: Busiest,
-        recent: Loads,
-    ) -> Option<GroupReport> {
-        let way = |direction| {
-            let peak = peaks.of(direction);
-            let limit = match peak {
-                Some(peak) => self.peak_limit(peak),
-                None => self.general(peaks, direction)?.0,
-            };
-            Some(GroupDirection {
-                largest: peak.map_or(0, |it| it.largest.note.size),
-                largest_age_seconds: peak.map(|it| it.largest.last_seen.elapsed().as_secs()),
-                largest_is_earlier: None,
-                largest_address: peak
-                    .map(|it| it.largest.note.address.clone())
-                    .filter(|it| !it.is_empty()),
-                limit_percent: None,
-                standing: None,
-                now: self
-                    .observed
-                    .timeline
-                    .as_ref()
-                    .map(|it| Rate::of(*recent.of(direction), it)),
-                largest_was_over: peak
-                    .is_some_and(|it| it.largest.note.verdict != VerdictKind::Allowed),
-                peak_messages_per_second: Some(Latest::of(*busiest.of(direction), |most| most)),
-                traffic: with_limit(&limit, *counts.of(direction)),
-            })
-        };
-        let sent = way(Direction::ToBroker)?;
-        // AMQP 0-9-1 cannot advertise a limit.
-        let is_told = peaks
-            .sightings()
-            .any(|it| it.note.syntax != AddressSyntax::Name);
-        Some(GroupReport {
-            name: name.to_owned(),
-            from,
-            is_anonymous: false,
-            vhosts: peaks
-                .sightings()
-                .filter_map(|it| it.note.client.vhost.clone())
-                .collect(),
-            user: None,
-            client: None,
-            may_withhold: self.advertises_limits && is_told && sent.traffic.limit > 0,
-            refusals: Vec::new(),
-            problems: Vec::new(),
-            sent,
-            received: way(Direction::ToClient)?,
-        })
-    }
-
-    /// None until a message of the client has been noted.
-    fn client(
-        &self,
-        ClientRow {
-            sums,
-            peaks,
-            busiest,
-            recent,
-        }: &ClientRow,
-    ) -> Option<(ClientReport, GroupReport)> {
-        let client = name(sums.client.clone(), sums.peer);
-        let counts = ByDirection::new(|it| Latest::of(sums.latest(it), count));
-        let group = self.group(
-            &client.name,
-            sums.peer.to_string(),
-            peaks,
-            counts,
-            *busiest,
-            *recent,
-        )?;
-        let group = GroupReport {
-            is_anonymous: client.user.is_none(),
-            user: client.user.clone(),
-            client: client.client.clone(),
-            ..group
-        };
-        let way = |it| Some(with_limit(&self.general(peaks, it)?.0, *counts.of(it)));
-        let report = ClientReport {
-            client,
-            sent: way(Direction::ToBroker)?,
-            received: way(Direction::ToClient)?,
-        };
-        Some((report, group))
-    }
-
-    fn users(&self) -> Vec<GroupReport> {
-        let mut by_user = HashMap::<_, Vec<_>>::new();
-        for ClientRow { sums, .. } in &self.observed.clients {
-            by_user
-                .entry(sums.client.user.as_deref())
-                .or_default()
-                .push(sums);
-        }
-        Vec::from_iter(self.observed.users.iter().filter_map(|sums| {
-            let user = Some(&*sums.name).filter(|it| !it.is_empty());
-            let clients = by_user.get(&user).map_or(&[][..], Vec::as_slice);
-            let from = match clients {
-                [] => String::new(),
-                [one] => one.peer.to_string(),
-                all => counted(all.len(), "client"),
-            };
-            let counts = ByDirection::new(|it| Latest::of(*sums.counts.of(it), Count::of));
-            let mut group = self.group(
-                user.unwrap_or(NO_USER),
-                from,
-                &sums.peaks,
-                counts,
-                sums.busiest,
-                sums.recent,
-            )?;
-            group
-                .vhosts
-                .extend(clients.iter().filter_map(|it| it.client.vhost.clone()));
-            Some(group)
-        }))
-    }
-
-    /// The addresses of classes that are sorted by size.
-    fn addresses(&self, classes: &[SizeClass]) -> Vec<AddressReport> {
-        let mut rows = BTreeMap::new();
-        for class @ SizeClass { largest, .. } in classes {
-            let address = match class.prefix.as_deref() {
-                None if !largest.address.is_empty() => largest.address.clone(),
-                prefix => format!("{}…", prefix.unwrap_or_default()),
-            };
-            let row = rows.entry(address.clone()).or_insert_with(|| {
-                let limit = self.limit(largest);
-                AddressReport {
-                    address,
-                    users: Vec::new(),
-                    vhosts: BTreeSet::new(),
-                    largest_age_seconds: None,
-                    largest: largest.size,
-                    limit: limit.size.0,
-                    rule: limit.rule.to_string(),
-                    limit_percent: None,
-                    over_limit: 0,
-                    refusals: Vec::new(),
-                }
-            });
-            let user = String::from(match largest.client.user {
-                _ if class.has_several_users => MANY_USERS,
-                Some(_) => largest.user().unwrap_or("(unverified user)"),
-                None => NO_USER,
-            });
-            if smallest_similar(largest.size) == smallest_similar(row.largest) {
-                let age = class.last_seen.elapsed().as_secs();
-                row.largest_age_seconds =
-                    Some(row.largest_age_seconds.map_or(age, |it| it.min(age)));
-            }
-            row.vhosts.extend(largest.client.vhost.clone());
-            row.over_limit += class.over_limit;
-            row.users
-                .extend((!row.users.contains(&user)).then_some(user));
-        }
-        let mut rows = Vec::from_iter(rows.into_values());
-        rows.sort_by_key(|it| Reverse(it.largest));
-        rows
     }
 
     /// All messages in one direction, and the smallest other limit with exact refusals.
@@ -423,25 +257,30 @@ impl Reporter<'_> {
             .filter(|&it| it > 0)
             .unwrap_or(u64::MAX);
         let over_default = *self.observed.over_default.of(direction);
-        let refusals = |limit: u64, span: fn(BySpan<Sums>) -> Sums| {
+        let refusals = |limit: u64, span: fn(BySpan<Sums>) -> Sums, covered: Duration| {
             let of = |client: &ClientSums| span(client.latest(direction).into());
             let rest = exempt.iter().fold(span(all), |rest, it| rest - of(it));
-            let known = if is_exact {
-                u64::MAX
+            let has_reload = self.observed.since_reload.is_some_and(|age| age <= covered);
+            let messages = if is_exact || has_reload && limit < known_from {
+                rest.above(limit)
             } else {
-                known_from.max(limit)
+                // A reload forgets the messages over the default, but the listed clients still have theirs.
+                let known = known_from.max(limit);
+                let listed = affected.iter().map(|client| of(client).above(known)).sum();
+                rest.above(limit) - rest.above(known) + span(over_default).above(known).max(listed)
             };
             OtherRefusals {
-                messages: rest.above(limit) - rest.above(known) + span(over_default).above(known),
+                messages,
                 clients: most_refused(affected.iter().map(|&it| (of(it).above(limit), it))),
             }
         };
+        let [hour, day] = self.observed.covered;
         let other_limits = Histogram::BOUNDS.map(|limit| OtherLimit {
             limit,
             sizes: Latest::of(all, |sums| sums.up_to(limit)),
             refused: Latest {
-                hour: refusals(limit, |it| it.hour),
-                day: refusals(limit, |it| it.day),
+                hour: refusals(limit, |it| it.hour, hour),
+                day: refusals(limit, |it| it.day, day),
             },
         });
         let report = DirectionReport {
@@ -500,6 +339,8 @@ fn oversized(oversized: &Oversized) -> OversizedReport {
     OversizedReport {
         message: message(&oversized.message),
         dry_run: oversized.verdict == VerdictKind::WouldDeny,
+        several_clients: oversized.has_several_clients,
+        found_by: Vec::new(),
         node: oversized.node.clone(),
     }
 }
@@ -518,25 +359,12 @@ fn message(message: &NotedMessage) -> MessageReport {
     }
 }
 
-fn count(sums: Sums) -> Count {
+pub(super) fn count(sums: Sums) -> Count {
     Count {
         messages: sums.messages(),
         bytes: sums.bytes,
         refused: sums.refused,
     }
-}
-
-fn with_limit(limit: &Limit, latest: Latest<Count>) -> ClientDirection {
-    ClientDirection {
-        limit: limit.size.0,
-        rule: limit.rule.to_string(),
-        latest,
-    }
-}
-
-fn sorted(mut groups: Vec<GroupReport>) -> Vec<GroupReport> {
-    groups.sort_by_cached_key(|it| (Reverse(it.sent.largest), it.name.clone()));
-    groups
 }
 
 /// The clients with the most messages. Several clients of a user appear together under the user's name.

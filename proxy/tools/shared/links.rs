@@ -11,10 +11,24 @@ use crate::names::MARK;
 /// Gives each row its single names, and the indexes of its refusals and problems.
 pub(super) fn link_rows(full: &mut FullReport) {
     let (oversized, problems) = (&full.oversized, &full.problems);
+    let in_vhost = |refusals: &[usize], vhost: Option<&String>| {
+        let is_in_vhost = |at: &usize| {
+            oversized
+                .get(*at)
+                .is_some_and(|entry| entry.message.client.vhost.as_ref() == vhost)
+        };
+        refusals.iter().copied().filter(is_in_vhost).collect()
+    };
+
     for row in &mut full.by_user {
         row.user = Some(row.name.clone()).filter(|it| it != NO_USER);
         row.refusals = indexes(oversized, |it| it.message.client.user == row.user);
         row.problems = indexes(problems, |it| it.client.is_some() && it.client == row.user);
+        for part in &mut row.by_vhost {
+            part.user.clone_from(&row.user);
+            part.problems.clone_from(&row.problems);
+            part.refusals = in_vhost(&row.refusals, part.vhosts.first());
+        }
     }
     let clients = full.report.clients.iter().map(|it| &it.client);
     let clients: HashMap<_, _> = clients
@@ -44,6 +58,9 @@ pub(super) fn link_rows(full: &mut FullReport) {
                 .is_some_and(|start| address.starts_with(start));
             it.message.way() == Direction::ToBroker && (is_below || *address == row.address)
         });
+        for part in &mut row.by_vhost {
+            part.refusals = in_vhost(&row.refusals, part.vhosts.first());
+        }
     }
 }
 

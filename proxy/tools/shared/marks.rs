@@ -7,10 +7,11 @@ use serde::{Deserialize, Serialize};
 
 use super::attention::attention;
 use super::links::link_rows;
-use super::report::{FullReport, GroupDirection, Latest, Mark, RuleReport};
+use super::report::{FullReport, GroupDirection, GroupReport, Latest, Mark, RuleReport};
+use super::search::index_rows;
 use super::text::is_near;
 use crate::names::MARK;
-use crate::traffic::{MARKED, MAX_USERS, MOST_CLIENTS, MOST_MESSAGES};
+use crate::traffic::{MARKED, MAX_USERS, MOST_CLIENTS, MOST_MESSAGES, ProblemKind};
 
 /// Whether sizegate refuses anything.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -43,24 +44,49 @@ pub(crate) fn with_marks(mut full: FullReport) -> FullReport {
         rule.applied = applied(rule).to_owned();
     }
     for group in full.by_user.iter_mut().chain(&mut full.by_client) {
-        for way in [&mut group.sent, &mut group.received] {
-            way.largest_is_earlier = Some(refused_earlier(way));
-            way.limit_percent = percent(way.largest, way.traffic.limit);
-            way.standing = standing(way);
-        }
+        mark_group(group);
     }
     for address in &mut full.by_address {
         address.limit_percent = percent(address.largest, address.limit);
+        for part in &mut address.by_vhost {
+            part.limit_percent = percent(part.largest, part.limit);
+        }
     }
+
     let clients = || full.report.clients.iter().map(|it| &it.client);
-    full.has_users = clients().any(|it| it.user.is_some());
+    full.has_users = clients().any(|it| it.user.is_some())
+        || full.by_client.iter().any(|row| row.user.is_some());
     full.has_vhosts = are_several(clients().map(|it| it.vhost.as_deref()));
     link_rows(&mut full);
     full.enforcement = enforcement(&full);
     full.attention = attention(&full);
     full.full_tables = full_tables(&full);
     full.no_match_notes = no_match_notes(&full);
+    full.blocked_reason = blocked_reason(&full);
+    // The views ask for no suggestion. A script that does needs no terms.
+    if full.suggestion.is_empty() {
+        index_rows(&mut full);
+    }
     full
+}
+
+fn mark_group(group: &mut GroupReport) {
+    for way in [&mut group.sent, &mut group.received] {
+        way.largest_is_earlier = Some(refused_earlier(way));
+        way.limit_percent = percent(way.largest, way.traffic.limit);
+        way.standing = standing(way);
+    }
+    group.by_vhost.iter_mut().for_each(mark_group);
+}
+
+fn blocked_reason(full: &FullReport) -> Option<String> {
+    let blocks = full
+        .problems
+        .iter()
+        .filter(|problem| problem.is(&ProblemKind::Blocked));
+    blocks
+        .map(|problem| problem.text.clone())
+        .reduce(|all, reason| format!("{all}, {reason}"))
 }
 
 /// A size as a share of its limit. It is over 100 exactly if the size is over the limit.
@@ -103,7 +129,7 @@ fn full_tables(full: &FullReport) -> Vec<&'static str> {
         ("users", full.by_user.len() >= MAX_USERS),
         (
             "clients",
-            full.counted_clients.max(full.by_client.len()) >= MOST_CLIENTS,
+            full.counted_clients.max(full.report.clients.len()) >= MOST_CLIENTS,
         ),
         ("addresses", shares_rows),
         ("refusals", full.oversized.len() >= MOST_MESSAGES),

@@ -3,9 +3,10 @@
 //! | module | job |
 //! | --- | --- |
 //! | `observed` | holds a copy of the traffic tables, from a running sizegate or from snapshots |
-//! | `collect`, `report` | make the facts of `top --json` from these, with the suggestion |
+//! | `collect`, `rows`, `report` | make the facts of `top --json` from these, with the suggestion |
 //! | `marks` | adds the conclusions that both the terminal and the page show |
 //! | `links`, `attention` | find the refusals and problems of each row, and what needs attention |
+//! | `search` | decides by which names a filter finds each row |
 //! | `timeline` | makes the rates and the slots of the report |
 //! | `broker_side` | finds what `suggest` and `plan` say about the broker's own limit and its stored messages |
 //! | `draft` | holds a limits file while `suggest` or `merge` edits it |
@@ -20,6 +21,8 @@ pub(super) mod links;
 pub(super) mod marks;
 pub(super) mod observed;
 pub mod report;
+mod rows;
+pub(super) mod search;
 pub(super) mod text;
 pub(super) mod timeline;
 pub(super) mod watch_time;

@@ -8,7 +8,7 @@ use gate::{Direction, VerdictKind};
 use super::report::{RuleReport, SourceReport};
 use crate::telemetry::{NotedMessage, Sums};
 use crate::traffic::{
-    ClientRow, Figures, Note, ProblemReport, SizeClass, TimelineCopy, UserSums, replay,
+    ClientRow, Figures, LiveFigures, Note, ProblemReport, SizeClass, TimelineCopy, UserSums, replay,
 };
 
 /// The observations. A pair is for the last hour and the last day.
@@ -34,6 +34,8 @@ pub(crate) struct Observed {
     pub(crate) over_default: Figures<Sums>,
     /// None for snapshots.
     pub(crate) timeline: Option<TimelineCopy>,
+    /// None for snapshots.
+    pub(crate) live: Option<LiveFigures>,
     pub(crate) clients: Vec<ClientRow>,
     pub(crate) users: Vec<UserSums>,
     /// The largest first.
@@ -87,6 +89,7 @@ impl Observed {
 pub(crate) struct Oversized {
     pub(crate) message: NotedMessage,
     pub(crate) verdict: VerdictKind,
+    pub(crate) has_several_clients: bool,
     /// The node that has seen them, if they are from a snapshot.
     pub(crate) node: Option<String>,
 }

@@ -9,11 +9,12 @@ use serde::{Deserialize, Serialize};
 
 use super::attention::Attention;
 use super::marks::{Enforcement, Standing};
+use super::search::{FoundBy, Search};
 use super::timeline::{Rate, SlotReport};
 pub use crate::compat::live::LiveFacts;
 use crate::tools::shared::text::json_text;
 use crate::traffic::RuleSizes;
-use crate::traffic::{ByDirection, BySpan, ProblemReport, Tally};
+use crate::traffic::{ByDirection, BySpan, Load, ProblemReport, Tally};
 
 /// What an operator wants to know.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -147,6 +148,14 @@ pub struct Count {
 }
 
 impl Count {
+    pub(crate) fn plus(self, more: Self) -> Self {
+        Self {
+            messages: self.messages.saturating_add(more.messages),
+            bytes: self.bytes.saturating_add(more.bytes),
+            refused: self.refused.saturating_add(more.refused),
+        }
+    }
+
     pub(crate) fn of(tally: Tally) -> Self {
         Self {
             messages: tally.messages,
@@ -223,6 +232,14 @@ pub(crate) struct FullReport {
     /// Whether the clients are in several vhosts, so that the rows name these.
     #[serde(default)]
     pub(crate) has_vhosts: bool,
+    /// The messages that were really refused. `refused` also counts those that a dry run has forwarded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) denied: Option<ByDirection<Latest<Load>>>,
+    /// Why the broker blocks publishers, while it does.
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub(crate) blocked_reason: Option<String>,
+    #[serde(skip_deserializing)]
+    pub(crate) search: Search,
     /// The rates of all clients together.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) now: Option<ByDirection<Rate>>,
@@ -291,6 +308,12 @@ pub(crate) struct OversizedReport {
     pub(crate) message: MessageReport,
     /// Whether the messages were forwarded.
     pub(crate) dry_run: bool,
+    /// Whether they are from several clients of the user.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) several_clients: bool,
+    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) found_by: FoundBy,
+
     /// The node that has seen them, if the facts are from snapshots.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) node: Option<String>,
@@ -313,8 +336,30 @@ pub(crate) struct GroupReport {
     /// The client id.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) client: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) group: Option<String>,
+    /// As in the log. Several are joined with commas.
+    #[serde(default)]
+    pub(crate) protocol: String,
+    /// The open ones; none in a snapshot.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) connections: Option<u64>,
+    /// Those of the last hour; none in a snapshot.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) logins: Option<u64>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) logins_is_lower_bound: bool,
+    /// Whether its figures may lack messages, because a table was full.
+    #[serde(default)]
+    pub(crate) is_lower_bound: Latest<bool>,
+    /// Its figures in each vhost, if it has several.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) by_vhost: Vec<Self>,
+    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) found_by: FoundBy,
+
     /// Whether it may be told its limit, so that its library may hold back a larger message.
-    /// The MQTT version is not known here, and only 5.0 advertises a limit.
+    /// A snapshot does not know the MQTT version, and only 5.0 advertises a limit.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) may_withhold: bool,
     /// Indexes into `oversized`.
@@ -358,6 +403,9 @@ pub(crate) struct GroupDirection {
     pub(crate) standing: Option<Standing>,
     #[serde(flatten)]
     pub(crate) now: Option<Rate>,
+    /// See [`FullReport::denied`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) denied: Option<Latest<Load>>,
     /// The messages in its busiest second; none from a sizegate that does not count them.
     #[serde(default)]
     pub(crate) peak_messages_per_second: Option<Latest<u64>>,
@@ -386,6 +434,12 @@ pub(crate) struct AddressReport {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) limit_percent: Option<u64>,
     pub(crate) over_limit: u64,
+    /// Its figures in each vhost, if it has several.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) by_vhost: Vec<Self>,
+    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) found_by: FoundBy,
+
     /// Indexes into `oversized`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) refusals: Vec<usize>,
@@ -421,6 +475,9 @@ pub(crate) struct RuleReport {
     /// Whether an earlier row would look the same.
     #[serde(default)]
     pub(crate) is_duplicate: bool,
+    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) found_by: FoundBy,
+
     pub(crate) refused: VolumeReport,
     /// The messages over its limit in a dry run.
     pub(crate) would_refuse: VolumeReport,

@@ -8,9 +8,10 @@ use serde::{Deserialize, Serialize};
 use super::collect::name;
 use super::marks::NO_USER;
 use super::report::{Count, Latest};
-use crate::traffic::{Load, Party, Slot, TimelineCopy};
+use super::search::FoundBy;
+use crate::traffic::{Load, Loads, MOST_CLIENTS, Party, Slot, TimelineCopy};
 
-/// The average of about the last ten seconds.
+/// The forwarded messages, as an average of about the last ten seconds.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Rate {
     pub(crate) bytes_per_second: f64,
@@ -49,6 +50,16 @@ impl SlotReport {
         }
     }
 
+    pub(crate) fn forwarded(&self, direction: Direction) -> Load {
+        let (
+            &Count {
+                messages, bytes, ..
+            },
+            lists,
+        ) = self.way(direction);
+        lists.forwarded.unwrap_or(Load { messages, bytes })
+    }
+
     /// Some of its bytes or messages, as an average a second.
     pub(crate) fn rate(&self, amount: u64) -> f64 {
         amount as f64 / self.seconds.max(1) as f64
@@ -60,6 +71,14 @@ impl SlotReport {
 pub(crate) struct BusyLists {
     pub(crate) users: Vec<BusyReport>,
     pub(crate) clients: Vec<BusyReport>,
+    /// All forwarded messages of the slot. The lists count no others. None up to 0.1.9.
+    pub(crate) forwarded: Option<Load>,
+    /// Those of them whose client is unknown, because a table was full. They may belong to any client.
+    #[serde(default)]
+    pub(crate) unattributed: Load,
+    /// Those whose user is unknown too.
+    #[serde(default)]
+    pub(crate) unattributed_to_users: Load,
 }
 
 /// The part of a user or a client in a slot. Only a client has the optional fields.
@@ -71,26 +90,44 @@ pub(crate) struct BusyReport {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) user: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) client: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) vhost: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) peer: Option<IpAddr>,
+    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) found_by: FoundBy,
 }
 
-pub(super) fn slots(timeline: TimelineCopy, uptime_seconds: u64) -> Latest<Vec<SlotReport>> {
+/// `clients` is the number of listed clients.
+pub(super) fn slots(
+    timeline: TimelineCopy,
+    uptime_seconds: u64,
+    clients: usize,
+) -> Latest<Vec<SlotReport>> {
     let begun_seconds = timeline.uptime.as_secs_f64().ceil() as u64;
     Latest::of(timeline.slots, |slots: Vec<Slot>| {
         slots
             .into_iter()
-            .map(|it| slot(&it, uptime_seconds, begun_seconds))
+            .map(|it| slot(&it, uptime_seconds, begun_seconds, clients))
             .collect()
     })
 }
 
-fn slot(slot: &Slot, uptime_seconds: u64, begun_seconds: u64) -> SlotReport {
+fn slot(slot: &Slot, uptime_seconds: u64, begun_seconds: u64, clients: usize) -> SlotReport {
     let age_seconds = uptime_seconds.saturating_sub(slot.began);
+    // The counters are read one after the other, so their sums differ a little even if all clients have rows.
+    let unknown = |known| match clients < MOST_CLIENTS {
+        true => Loads::default(),
+        false => slot.forwarded.since(known),
+    };
+
     let [senders, receivers] = Direction::ALL.map(|direction| BusyLists {
         users: slot.busy.users.of(direction).iter().map(busy).collect(),
         clients: slot.busy.clients.of(direction).iter().map(busy).collect(),
+        forwarded: Some(*slot.forwarded.of(direction)),
+        unattributed: *unknown(slot.busy.with_client).of(direction),
+        unattributed_to_users: *unknown(slot.busy.with_user).of(direction),
     });
     SlotReport {
         age_seconds,
@@ -122,6 +159,7 @@ fn busy((party, load): &(Party, Load)) -> BusyReport {
             BusyReport {
                 name: client.name,
                 user: client.user,
+                client: client.client,
                 vhost: client.vhost,
                 peer: Some(peer),
                 ..figures

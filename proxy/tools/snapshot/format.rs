@@ -212,6 +212,8 @@ pub(super) struct Count {
 pub(super) struct Oversized {
     pub(super) message: Message,
     pub(super) verdict: Verdict,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) several_clients: bool,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

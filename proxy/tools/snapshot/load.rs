@@ -42,6 +42,7 @@ impl Loader<'_> {
         let oversized = snapshot.oversized.into_iter().map(|it| Oversized {
             message: self.message(it.message),
             verdict: verdict(it.verdict),
+            has_several_clients: it.several_clients,
             node: Some(self.node.to_owned()),
         });
         let clients = Vec::from_iter(snapshot.clients.into_iter().map(|it| self.client(it)));
@@ -52,6 +53,7 @@ impl Loader<'_> {
         Observed {
             window: None,
             timeline: None,
+            live: None,
             has_only_peaks: snapshot.deliveries.is_none(),
             deliveries: snapshot
                 .deliveries
@@ -271,6 +273,7 @@ impl Loader<'_> {
         ProblemReport {
             kind: text(&problem.kind),
             client: problem.client.as_deref().map(text),
+            claimed_name: None,
             peer: problem.peer,
             text: text(&problem.text),
             count: count(problem.count),

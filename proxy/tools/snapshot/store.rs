@@ -43,6 +43,7 @@ pub(crate) fn write(observed: &Observed, policy: &Policy, process: u64) -> Strin
     let oversized = observed.oversized.iter().map(|it| format::Oversized {
         message: message(&it.message),
         verdict: verdict(it.verdict),
+        several_clients: it.has_several_clients,
     });
     let snapshot = format::Snapshot {
         format: format::FORMAT.to_owned(),

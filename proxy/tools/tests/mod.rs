@@ -1,6 +1,8 @@
 //! The tools together, on sites that overflow their tables and run for months.
 
+mod blame;
 mod cases;
+mod crowded_sites;
 mod mixed_sites;
 mod random_sites;
 

@@ -21,6 +21,10 @@ pub(super) const NODE: Heading = Heading::number("Node");
 pub(super) const NOW: Heading = Heading::number("Now");
 pub(super) const MESSAGES_NOW: Heading = Heading::number("Msg now");
 pub(super) const SHARE: Heading = Heading::number("Of limit");
+pub(super) const CONNECTIONS: Heading = Heading::number("Conns");
+pub(super) const LOGINS: Heading = Heading::number("Logins");
+pub(super) const PROTOCOL: Heading = Heading::text("Protocol");
+pub(super) const UNATTRIBUTED: Heading = Heading::number("Unattributed");
 pub(super) const UTC: Heading = Heading::number("UTC");
 pub(super) const BYTE_RATE: Heading = Heading::number("Rate");
 pub(super) const MESSAGE_RATE: Heading = Heading::number("Msg rate");
@@ -44,7 +48,7 @@ pub(super) const DIRECTION: Heading = Heading::text("Direction");
 
 /// Each row fits a line of 80 characters.
 #[rustfmt::skip]
-const MEANINGS: [(&[Heading], &str); 12] = [
+const MEANINGS: [(&[Heading], &str); 13] = [
     (&[LARGEST], "the largest message (and its age); for a rule, the largest allowed"),
     (&[LIMIT], "the limit of that message, or the amount of a rule"),
     (&[OVER], "messages over their limit, also in a dry run; for a rate, waits"),
@@ -53,6 +57,7 @@ const MEANINGS: [(&[Heading], &str); 12] = [
     (&[SENT], "bytes that the client has sent, including refused messages"),
     (&[RECEIVED], "bytes that the broker has sent to it, including refused ones"),
     (&[FROM], "the IP address, or the number of a user's clients"),
+    (&[CONNECTIONS, LOGINS], "open connections, and logins within an hour"),
     (&[AGO, COUNT], "the time since it last happened, and how often it did"),
     (&[APPLIED], "whether a rule has matched; if not, look for a misspelt name"),
     (&[HOUR, DAY], "the messages that this default would have refused in that time"),
@@ -60,9 +65,10 @@ const MEANINGS: [(&[Heading], &str); 12] = [
 ];
 
 #[rustfmt::skip]
-const MARKS: [(&str, &str); 7] = [
+const MARKS: [(&str, &str); 8] = [
     ("0, but near", "a message of the last 35 days reached 80 % (too low: over 100 %)"),
     ("at most", "includes messages that a rule may allow"),
+    ("≥, at least", "may be too low, because a table was full"),
     ("since reload", "messages over the default from before the reload are missing"),
     ("-", "no such message in this time"),
     ("cam/…", "several addresses with this beginning, or a name that is cut"),
@@ -73,17 +79,18 @@ const MARKS: [(&str, &str); 7] = [
 /// The columns that `--once` lacks.
 #[rustfmt::skip]
 pub(super) const ON_SCREEN: [(Heading, &str); 4] = [
-    (NOW, "bytes a second, over the last ten seconds"),
-    (MESSAGES_NOW, "messages a second, over the last ten seconds"),
+    (NOW, "forwarded bytes a second, over the last ten seconds"),
+    (MESSAGES_NOW, "forwarded messages a second, over the last ten seconds"),
     (SHARE, "the largest message as a share of its limit"),
     (UTC, "the time of day at which a slot of the timeline began"),
 ];
 
 #[rustfmt::skip]
-const OF_TIMELINE: [(&[Heading], &str); 3] = [
-    (&[BYTE_RATE], "bytes a second, on average in a slot of the timeline"),
-    (&[MESSAGE_RATE], "messages a second in that slot"),
+const OF_TIMELINE: [(&[Heading], &str); 4] = [
+    (&[BYTE_RATE], "forwarded bytes a second, on average in a slot of the timeline"),
+    (&[MESSAGE_RATE], "forwarded messages a second in that slot"),
     (&[MOST_BYTES], "its busiest user or client; likewise MOST MESSAGES"),
+    (&[UNATTRIBUTED], "the share from unknown clients; it may outweigh a name with (?)"),
 ];
 
 /// The terms of a terminal, each with its meaning.

@@ -1,241 +1,171 @@
-//! Which rows a filter keeps.
+//! Compares a filter with the terms that [`search`](crate::tools::shared::search) has given to each row.
 //!
-//! Most rows have only some of a client's names. So a row also stays if it belongs to a client that matches: a client
-//! id finds its user, its refusals and its rule.
+//! `page/terms.js` does that in a browser, and `tests/page/filter.mjs` runs one table of cases against both.
 
-use std::collections::HashSet;
 use std::net::IpAddr;
 
-use crate::tools::shared::attention::{Attention, RowIndex};
-use crate::tools::shared::links::linked;
-use crate::tools::shared::marks::NO_USER;
-use crate::tools::shared::report::{
-    AddressReport, FullReport, GroupReport, MessageReport, RuleReport,
-};
+use ipnet::IpNet;
+
+use crate::tools::shared::attention::Attention;
+use crate::tools::shared::report::{AddressReport, FullReport, GroupReport};
+use crate::tools::shared::search::{FoundBy, selectors, split_selector};
 use crate::tools::shared::timeline::{BusyLists, BusyReport};
 
 /// A filter, applied to one report. An empty one keeps all rows.
 #[derive(Debug)]
 pub(super) struct Filter<'a> {
     full: &'a FullReport,
-    folded: String,
-    /// The clients that match by one of their own names.
-    clients: Vec<&'a GroupReport>,
-    /// The users of these clients, and those that have sent to a matching address.
-    users: HashSet<&'a str>,
-    /// The users whose clients all match. Addresses know only their users.
-    whole_users: HashSet<&'a str>,
-    /// The rules of all matching rows.
-    rules: HashSet<&'a String>,
+    /// In capitals, which unlike small letters do not depend on their place in a word.
+    selectors: Vec<String>,
+    /// For each selector, whether it matches each list of terms.
+    hits: Vec<Vec<bool>>,
 }
 
 impl<'a> Filter<'a> {
     pub(super) fn new(full: &'a FullReport, text: &str) -> Self {
-        let mut filter = Self {
-            full,
-            folded: folded(text.trim()),
-            clients: Vec::new(),
-            users: HashSet::new(),
-            whole_users: HashSet::new(),
-            rules: HashSet::new(),
+        let selectors = match text.trim() {
+            "" => Vec::new(),
+            text => selectors(&text.to_uppercase()),
         };
-        if !filter.is_empty() {
-            filter.clients = full
-                .by_client
-                .iter()
-                .filter(|it| filter.names(it))
-                .collect();
-            filter.users = filter.related_users();
-            filter.whole_users = filter.users_of_matches_only();
-            filter.rules = filter.related_rules();
+        let hits = selectors.iter().map(|selector| {
+            let lists = full.search.terms.iter();
+            lists
+                .map(|terms| terms.iter().any(|term| matches(selector, term)))
+                .collect()
+        });
+        Self {
+            full,
+            hits: hits.collect(),
+            selectors,
         }
-        filter
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.folded.is_empty()
+        self.selectors.is_empty()
     }
 
-    /// Whether it finds the names of clients, but of no user.
-    pub(super) fn names_only_clients(&self) -> bool {
-        !self.clients.is_empty() && !self.full.by_user.iter().any(|it| self.names(it))
-    }
-
-    pub(super) fn keeps_user(&self, row: &GroupReport) -> bool {
-        let mut refusals = linked(&self.full.oversized, &row.refusals);
-        self.keeps_client(row)
-            || self.users.contains(&*row.name)
-            || refusals.any(|it| self.keeps_message(&it.message))
-    }
-
-    pub(super) fn keeps_client(&self, row: &GroupReport) -> bool {
-        let refused = linked(&self.full.oversized, &row.refusals).map(|it| &it.message.address);
-        let largest = [&row.sent, &row.received]
-            .into_iter()
-            .flat_map(|it| &it.largest_address);
-        self.names(row) || self.finds_any(refused.chain(largest))
-    }
-
-    pub(super) fn keeps_address(&self, row: &AddressReport) -> bool {
-        self.finds_any(
-            [&row.address]
-                .into_iter()
-                .chain(&row.users)
-                .chain(&row.vhosts),
-        ) || self
-            .clients
+    pub(super) fn keeps(&self, found_by: &[usize]) -> bool {
+        self.hits
             .iter()
-            .any(|it| it.sent.largest_address.as_ref() == Some(&row.address))
-            || row.users.iter().any(|it| self.whole_users.contains(&**it))
-            || row.refusals.iter().any(|&at| self.keeps_refusal(at))
+            .all(|hits| found_by.iter().any(|&at| hits.get(at) == Some(&true)))
     }
 
-    pub(super) fn keeps_message(&self, message: &MessageReport) -> bool {
-        let client = &message.client;
-        self.finds_any(
-            [&client.name, &message.address]
-                .into_iter()
-                .chain(&client.vhost),
-        ) || self.finds_peer(Some(client.peer))
+    /// The kept rows of a table whose terms are listed beside it.
+    pub(super) fn rows<T>(&self, rows: &'a [T], found_by: &[FoundBy]) -> Vec<&'a T> {
+        let is_kept = |at| self.keeps(found_by.get(at).map_or(&[], Vec::as_slice));
+        rows.iter()
+            .enumerate()
+            .filter(|(at, _)| is_kept(*at))
+            .map(|(_, row)| row)
+            .collect()
     }
 
-    pub(super) fn keeps_refusal(&self, at: usize) -> bool {
-        self.full
-            .oversized
-            .get(at)
-            .is_some_and(|it| self.keeps_message(&it.message))
-            || self.clients.iter().any(|it| it.refusals.contains(&at))
+    /// The kept users or clients. Of the others, the parts for single vhosts may be kept.
+    pub(super) fn groups(&self, rows: &'a [GroupReport]) -> Vec<&'a GroupReport> {
+        let kept = rows.iter().flat_map(|row| match self.keeps(&row.found_by) {
+            true => vec![row],
+            false => self.groups(&row.by_vhost),
+        });
+        kept.collect()
     }
 
-    pub(super) fn keeps_problem(&self, at: usize) -> bool {
-        let problem = self.full.problems.get(at);
-        problem.is_some_and(|it| {
-            self.finds_any(it.client.iter().chain([&it.text])) || self.finds_peer(it.peer)
-        }) || self.clients.iter().any(|it| it.problems.contains(&at))
+    pub(super) fn addresses(&self, rows: &'a [AddressReport]) -> Vec<&'a AddressReport> {
+        let kept = rows.iter().flat_map(|row| match self.keeps(&row.found_by) {
+            true => vec![row],
+            false => self.addresses(&row.by_vhost),
+        });
+        kept.collect()
     }
 
-    pub(super) fn keeps_rule(&self, row: &RuleReport) -> bool {
-        // No row names a rate, or a rule that has not applied yet.
-        let mut users = row
-            .rule
-            .split([' ', ',', '='])
-            .filter_map(|it| it.strip_prefix("user:"));
-        self.finds(&row.rule)
-            || self.rules.contains(&row.rule)
-            || users.any(|it| self.users.contains(it))
+    pub(super) fn attention(&self, rows: &'a [Attention]) -> Vec<&'a Attention> {
+        let kept = rows.iter().flat_map(|row| match self.keeps(&row.found_by) {
+            true => vec![row],
+            false => self.attention(&row.by_vhost),
+        });
+        kept.collect()
     }
 
-    pub(super) fn keeps_attention(&self, row: &Attention) -> bool {
-        let keeps_row = match row.row {
-            // The refusals of a user do not concern each of its clients.
-            _ if !row.refusals.is_empty() => row.refusals.iter().any(|&at| self.keeps_refusal(at)),
-            Some(RowIndex::ByUser(at)) => self
-                .full
-                .by_user
-                .get(at)
-                .is_some_and(|it| self.keeps_user(it)),
-            Some(RowIndex::ByClient(at)) => self
-                .full
-                .by_client
-                .get(at)
-                .is_some_and(|it| self.keeps_client(it)),
-            Some(RowIndex::Rules(at)) => self
-                .full
-                .rules
-                .get(at)
-                .is_some_and(|it| self.keeps_rule(it)),
-            None => row.problems.iter().any(|&at| self.keeps_problem(at)),
-        };
-        keeps_row || self.finds(&row.name)
+    /// The users and the clients of a slot.
+    pub(super) fn busy<'b>(&self, lists: &'b BusyLists) -> [Vec<&'b BusyReport>; 2] {
+        [&lists.users, &lists.clients].map(|list| {
+            list.iter()
+                .filter(|busy| self.keeps(&busy.found_by))
+                .collect()
+        })
     }
 
     /// For the bare name of a user or of a client.
     pub(super) fn keeps_name(&self, name: &str) -> bool {
-        self.finds(name)
-            || self.users.contains(name)
-            || self.clients.iter().any(|it| it.name == name)
+        let mut rows = self.full.by_user.iter().chain(&self.full.by_client);
+        self.is_empty()
+            || self.finds("user", name)
+            || rows.any(|row| row.name == name && self.keeps(&row.found_by))
     }
 
-    /// The users and the clients of a slot. Their rows may be gone.
-    pub(super) fn busy<'b>(&self, lists: &'b BusyLists) -> [Vec<&'b BusyReport>; 2] {
-        let is_kept = |it: &&BusyReport| {
-            self.finds_any(it.vhost.iter().chain([&it.name])) || self.finds_peer(it.peer)
+    /// Whether it finds the id or the IP address of a client, but the name of no user.
+    pub(super) fn names_only_clients(&self) -> bool {
+        let names_client = |row: &GroupReport| {
+            self.finds("text", &row.name)
+                || self.finds("peer", &row.from)
+                || row.client.iter().any(|id| self.finds("client", id))
         };
-        let clients = Vec::from_iter(lists.clients.iter().filter(is_kept));
-        let has_client = |name| clients.iter().any(|it| it.user.as_ref() == Some(name));
-        let users = lists
-            .users
-            .iter()
-            .filter(|it| self.keeps_name(&it.name) || has_client(&it.name));
-        [users.collect(), clients]
+        let names_user = |row: &GroupReport| {
+            self.finds("user", &row.name)
+                || row.vhosts.iter().any(|vhost| self.finds("vhost", vhost))
+        };
+        self.full.by_client.iter().any(names_client) && !self.full.by_user.iter().any(names_user)
     }
 
-    fn related_users(&self) -> HashSet<&'a str> {
-        let addresses = self
-            .full
-            .by_address
+    fn finds(&self, kind: &str, value: &str) -> bool {
+        self.selectors
             .iter()
-            .filter(|it| self.finds(&it.address));
-        let of_clients = self.clients.iter().copied().map(user_of);
-        addresses
-            .flat_map(|it| &it.users)
-            .map(String::as_str)
-            .chain(of_clients)
-            .collect()
+            .any(|selector| matches(selector, &format!("{kind}:{value}")))
     }
+}
 
-    fn users_of_matches_only(&self) -> HashSet<&'a str> {
-        let mut users = HashSet::from_iter(self.clients.iter().copied().map(user_of));
-        for other in self.full.by_client.iter().filter(|it| !self.names(it)) {
-            users.remove(user_of(other));
+/// Plain text matches any part of a term. A selector or a pattern has to match all of it, as in a rule.
+fn matches(selector: &str, term: &str) -> bool {
+    let term = term.to_uppercase();
+    let (kind, value) = term.split_once(':').unwrap_or_default();
+    let pattern = match split_selector(selector) {
+        None if value.contains(selector) => return true,
+        None => selector,
+        Some((wanted, pattern)) if wanted == kind => pattern,
+        // It may be a pasted rule with its size.
+        Some(_) => return value.ends_with(selector),
+    };
+
+    match kind {
+        "PEER" if pattern.contains('/') => {
+            match (pattern.parse::<IpNet>(), value.parse::<IpAddr>()) {
+                (Ok(network), Ok(address)) => network.contains(&address),
+                _ => pattern == value,
+            }
         }
-        users
-    }
-
-    fn related_rules(&self) -> HashSet<&'a String> {
-        let full = self.full;
-        let rows = full
-            .by_user
-            .iter()
-            .filter(|it| self.names(it))
-            .chain(self.clients.iter().copied());
-        let addresses = full.by_address.iter().filter(|it| {
-            self.finds(&it.address) || it.users.first().is_some_and(|it| self.finds(it))
-        });
-        let refused = full
-            .oversized
-            .iter()
-            .map(|it| &it.message)
-            .filter(|it| self.keeps_message(it));
-        rows.flat_map(|it| [&it.sent.traffic.rule, &it.received.traffic.rule])
-            .chain(addresses.map(|it| &it.rule))
-            .chain(refused.map(|it| &it.rule))
-            .collect()
-    }
-
-    fn names(&self, row: &GroupReport) -> bool {
-        self.finds_any([&row.name].into_iter().chain(&row.vhosts))
-            || self.finds_peer(row.from.parse().ok())
-    }
-
-    fn finds_peer(&self, peer: Option<IpAddr>) -> bool {
-        peer.is_some_and(|it| self.finds(&it.to_string()))
-    }
-
-    fn finds_any<'b>(&self, mut texts: impl Iterator<Item = &'b String>) -> bool {
-        texts.any(|it| self.finds(it))
-    }
-
-    fn finds(&self, text: &str) -> bool {
-        self.is_empty() || folded(text).contains(&self.folded)
+        "ADDRESS" | "VHOST" => {
+            let pattern = pattern.replace("%2F", "/");
+            let parent = pattern.strip_suffix("/#").or(pattern.strip_suffix(".#"));
+            let fits = |pattern: &str| {
+                fits(
+                    &pattern.replace(['#', '+'], "*"),
+                    &value.replace("%2F", "/"),
+                )
+            };
+            fits(&pattern) || parent.is_some_and(fits)
+        }
+        _ => fits(pattern, value),
     }
 }
 
-fn user_of(client: &GroupReport) -> &str {
-    client.user.as_deref().unwrap_or(NO_USER)
-}
+/// Whether a pattern matches a whole text. `*` stands for any characters.
+fn fits(pattern: &str, text: &str) -> bool {
+    let mut pieces = pattern.split('*');
+    let rest = pieces.next().and_then(|start| text.strip_prefix(start));
+    let Some(end) = pieces.next_back() else {
+        return rest == Some("");
+    };
 
-/// Unlike small letters, capitals do not depend on their place in a word.
-fn folded(text: &str) -> String {
-    text.to_uppercase()
+    let rest =
+        rest.and_then(|rest| pieces.try_fold(rest, |rest, piece| Some(rest.split_once(piece)?.1)));
+    rest.is_some_and(|rest| rest.ends_with(end))
 }

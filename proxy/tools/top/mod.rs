@@ -5,6 +5,7 @@
 
 mod columns;
 mod filter;
+mod keys;
 pub(super) mod once;
 pub mod page;
 mod query;
@@ -71,7 +72,8 @@ fn present(
     instance: Option<Instance>,
 ) -> Result<(), EarlyExit> {
     let filter = args.filter.as_deref().unwrap_or_default();
-    if args.once || !stdin().is_terminal() || !stdout().is_terminal() {
+    let is_dumb = std::env::var_os("TERM").is_some_and(|name| name == "dumb");
+    if args.once || is_dumb || !stdin().is_terminal() || !stdout().is_terminal() {
         return Err(EarlyExit::done(everything(&report, filter).join("\n")));
     }
     terminal::run(Screen::new(report, filter, SystemTime::now()), instance)

@@ -1,11 +1,11 @@
-//! `sizegate top --once`: all tables at their full width.
+//! `sizegate top --once`: the tables at their full width.
 
 use std::time::SystemTime;
 
-use super::columns::{AGO, MESSAGE_RATE, NODE, WATCHED, legend};
+use super::columns::{AGO, MESSAGE_RATE, NODE, OVER, WATCHED, legend};
 use super::filter::Filter;
 use super::query::{Query, Sort};
-use super::tables::{Listing, Scope, headline, limits, problems, timeline, traffic};
+use super::tables::{Listing, Row, Scope, headline, limits, problems, timeline, traffic};
 use crate::tools::shared::draft::size_text;
 use crate::tools::shared::marks::WITHHELD;
 use crate::tools::shared::report::FullReport;
@@ -26,7 +26,9 @@ pub(crate) fn everything(full: &FullReport, filter: &str) -> Vec<String> {
         (oversized, problems) => vec![oversized, problems],
     };
     let mut slots = timeline::slots(scope);
-    slots.rows.retain(|it| it.cell(MESSAGE_RATE) != "0");
+    slots
+        .rows
+        .retain(|it| it.cell(MESSAGE_RATE) != "0" || it.cell(OVER) != "0");
     let others = [
         (traffic::users(scope), ALL),
         (traffic::addresses(scope), ALL),
@@ -44,7 +46,11 @@ pub(crate) fn everything(full: &FullReport, filter: &str) -> Vec<String> {
     let mut sections = vec![vec![headline(full)]];
     sections.extend(troubles.iter().map(|it| table(it).lines(ALL)));
     sections.extend(note);
-    sections.extend(others.iter().map(|(it, most)| table(it).lines(*most)));
+    sections.extend(
+        others
+            .iter()
+            .map(|(it, most)| [table(it).lines(*most), Vec::from_iter(it.total.clone())].concat()),
+    );
     sections.extend(sources(full).map(|it| it.lines(ALL)));
     let terms = legend().map(|(term, meaning)| [term, meaning.to_owned()]);
     sections
@@ -64,11 +70,28 @@ fn table(listing: &Listing<'_>) -> TitledTable {
             .copied()
             .filter(|it| listing.has(*it)),
     );
-    let rows = listing
+    // Scripts read the numbers, so a last column replaces their marks.
+    let is_bound = |row: &Row<'_>| {
+        headings
+            .iter()
+            .any(|heading| heading.is_number && row.cell(*heading).starts_with('≥'))
+    };
+    let note = listing
         .rows
         .iter()
-        .map(|row| headings.iter().map(|it| row.cell(*it).to_owned()));
-    TitledTable::new(&listing.title, &headings, rows)
+        .any(is_bound)
+        .then_some(Heading::text("Figures"));
+
+    let rows = listing.rows.iter().map(|row| {
+        let cells = headings.iter().map(|heading| match heading.is_number {
+            true => row.cell(*heading).trim_start_matches('≥'),
+            false => row.cell(*heading),
+        });
+        cells
+            .chain(is_bound(row).then_some("at least"))
+            .map(str::to_owned)
+    });
+    TitledTable::new(&listing.title, [&headings, note.as_slice()].concat(), rows)
 }
 
 /// The snapshots; none for a running sizegate.

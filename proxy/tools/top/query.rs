@@ -3,6 +3,7 @@
 use gate::Direction;
 
 use crate::tools::shared::report::Latest;
+use crate::traffic::Load;
 
 #[derive(Clone, Debug)]
 pub(super) struct Query {
@@ -36,7 +37,12 @@ impl Query {
         match self.sort {
             Sort::Now(measure) => measure,
             Sort::Messages | Sort::PerSecond => Measure::Messages,
-            Sort::Bytes | Sort::OverLimit | Sort::Largest | Sort::Share => Measure::Bytes,
+            Sort::Bytes
+            | Sort::OverLimit
+            | Sort::Largest
+            | Sort::Share
+            | Sort::Logins
+            | Sort::Connections => Measure::Bytes,
         }
     }
 }
@@ -67,6 +73,8 @@ pub(super) enum Sort {
     OverLimit,
     Largest,
     Share,
+    Logins,
+    Connections,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,6 +84,10 @@ pub(crate) enum Measure {
 }
 
 impl Measure {
+    pub(super) fn of(self, load: Load) -> u64 {
+        self.pick(load.bytes, load.messages)
+    }
+
     pub(super) fn pick<T>(self, bytes: T, messages: T) -> T {
         match self {
             Self::Bytes => bytes,

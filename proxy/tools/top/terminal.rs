@@ -12,7 +12,7 @@ use std::time::{Duration, SystemTime};
 
 use ratatui::backend::CrosstermBackend;
 use ratatui::crossterm::cursor::Show;
-use ratatui::crossterm::event::{self, Event};
+use ratatui::crossterm::event::{DisableBracketedPaste, EnableBracketedPaste};
 use ratatui::crossterm::execute;
 use ratatui::crossterm::terminal::{
     Clear, ClearType, DisableLineWrap, EnableLineWrap, EnterAlternateScreen, LeaveAlternateScreen,
@@ -21,19 +21,26 @@ use ratatui::crossterm::terminal::{
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 use ratatui::{Terminal, TerminalOptions, Viewport};
-use rustix::termios::tcgetwinsize;
-use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT, SIGTERM};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::{read, retry_on_intr};
+use rustix::process::{getpgrp, getppid};
+use rustix::termios::{tcgetpgrp, tcgetwinsize};
+use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGWINCH};
 use signal_hook::flag::register_conditional_default;
 use signal_hook::iterator::Signals;
 use signal_hook::low_level::emulate_default_handler;
 
+use super::keys::{KeyDecoder, Typed};
 use super::screen::Screen;
 use crate::tools::live::ask::Instance;
 use crate::tools::shared::collect::Suggestion;
 use crate::tools::shared::report::FullReport;
 
 enum Input {
-    Terminal(io::Result<Event>),
+    Typed(Vec<Typed>),
+    Resized,
+    /// No key can arrive any more.
+    Closed,
     /// None if sizegate has not answered.
     Answer(Option<Box<FullReport>>),
     Signal(i32),
@@ -46,7 +53,14 @@ pub(super) fn run(screen: Screen, instance: Option<Instance>) -> io::Result<()> 
     let has_ended = Arc::new(AtomicBool::new(false));
     watch_signals(sender.clone(), &has_ended)?;
     let outcome = FullScreen::enter().and_then(|mut terminal| {
-        read_keys(sender.clone(), Arc::clone(&has_ended));
+        let (keys, has_ended) = (sender.clone(), Arc::clone(&has_ended));
+        spawn(move || {
+            _ = read_keys(&keys, &has_ended);
+            // After a signal, that has to end the process.
+            if !has_ended.load(Relaxed) {
+                _ = keys.send(Input::Closed);
+            }
+        });
         if let Some(instance) = instance {
             keep_asking(instance, sender.clone());
         }
@@ -68,19 +82,32 @@ fn interact(
     mut screen: Screen,
     inputs: &Receiver<Input>,
 ) -> io::Result<Option<i32>> {
+    let parent = getppid();
     loop {
+        // The script that has started `top` was killed, and a shell may have taken the terminal back.
+        if getppid() != parent || tcgetpgrp(stdin()).is_ok_and(|owner| owner != getpgrp()) {
+            return Ok(None);
+        }
+
         terminal.draw(&mut screen)?;
         match inputs.recv_timeout(REDRAW) {
-            Ok(Input::Terminal(event)) => {
-                if let Event::Key(key) = event?
-                    && screen.press(key).is_break()
-                {
-                    return Ok(None);
+            Ok(Input::Typed(all)) => {
+                for typed in &all {
+                    match *typed {
+                        Typed::Pasted(character) => screen.paste(character),
+                        Typed::Key(key) if screen.press(key).is_break() => return Ok(None),
+                        // The next key applies to what this one shows.
+                        Typed::Key(_) if all.len() <= MAX_DRAWN_KEYS => {
+                            terminal.draw(&mut screen)?
+                        }
+                        Typed::Key(_) => {}
+                    }
                 }
             }
+            Ok(Input::Closed) => return Ok(None),
             Ok(Input::Answer(report)) => screen.update(report.map(|it| *it), SystemTime::now()),
             Ok(Input::Signal(signal)) => return Ok(Some(signal)),
-            Err(_timeout) => {}
+            Ok(Input::Resized) | Err(_) => {}
         }
     }
 }
@@ -91,25 +118,55 @@ fn watch_signals(sender: SyncSender<Input>, has_ended: &Arc<AtomicBool>) -> io::
         register_conditional_default(signal, Arc::clone(has_ended))?;
     }
     let (mut signals, has_ended) = (Signals::new(ending)?, Arc::clone(has_ended));
+    signals.add_signal(SIGWINCH)?;
+
     spawn(move || {
-        if let Some(signal) = signals.forever().next() {
+        for signal in signals.forever() {
+            if signal == SIGWINCH {
+                _ = sender.try_send(Input::Resized);
+                continue;
+            }
             // A second signal ends the process even if its terminal takes no more output.
             has_ended.store(true, Relaxed);
             _ = sender.send(Input::Signal(signal));
+            return;
         }
     });
     Ok(())
 }
 
-fn read_keys(sender: SyncSender<Input>, has_ended: Arc<AtomicBool>) {
-    spawn(move || {
-        while !has_ended.load(Relaxed) {
-            match event::poll(REDRAW) {
-                Ok(false) => {}
-                ready => _ = sender.send(Input::Terminal(ready.and_then(|_| event::read()))),
-            }
+/// Returns when the terminal is gone, or `top` has ended.
+fn read_keys(sender: &SyncSender<Input>, has_ended: &AtomicBool) -> io::Result<()> {
+    let input = stdin();
+    let mut decoder = KeyDecoder::default();
+    let mut buffer = [0; 4_096];
+
+    loop {
+        let patience = if decoder.is_within_sequence() {
+            SEQUENCE_PAUSE
+        } else {
+            REDRAW
+        };
+        let patience = Timespec::try_from(patience).ok();
+        let ready =
+            retry_on_intr(|| poll(&mut [PollFd::new(&input, PollFlags::IN)], patience.as_ref()))?;
+        if has_ended.load(Relaxed) {
+            return Ok(());
         }
-    });
+
+        let typed = if ready > 0 {
+            match retry_on_intr(|| read(&input, &mut buffer))? {
+                0 => return Ok(()),
+                len => decoder.decode(buffer.split_at(len).0),
+            }
+        } else if decoder.is_within_sequence() {
+            Vec::from_iter(decoder.end_sequence())
+        } else {
+            decoder.end_paste();
+            continue;
+        };
+        _ = sender.send(Input::Typed(typed));
+    }
 }
 
 fn keep_asking(instance: Instance, sender: SyncSender<Input>) {
@@ -138,9 +195,14 @@ impl FullScreen {
         enable_raw_mode()?;
         let entered = Self {
             terminal: None,
-            is_plain: has_no_color || var_os("TERM").is_some_and(|it| it == "dumb"),
+            is_plain: has_no_color,
         };
-        execute!(stdout(), EnterAlternateScreen, DisableLineWrap)?;
+        execute!(
+            stdout(),
+            EnterAlternateScreen,
+            DisableLineWrap,
+            EnableBracketedPaste
+        )?;
         Ok(entered)
     }
 
@@ -177,7 +239,15 @@ impl FullScreen {
 
 impl Drop for FullScreen {
     fn drop(&mut self) {
-        if execute!(stdout(), EnableLineWrap, Show, LeaveAlternateScreen).is_err() {
+        if execute!(
+            stdout(),
+            DisableBracketedPaste,
+            EnableLineWrap,
+            Show,
+            LeaveAlternateScreen
+        )
+        .is_err()
+        {
             // The terminal is gone. ratatui would report that on the same terminal, and panic.
             std::mem::forget(self.terminal.take());
         }
@@ -188,3 +258,7 @@ impl Drop for FullScreen {
 const REFRESH: Duration = Duration::from_secs(2);
 /// The age of old figures counts in seconds.
 const REDRAW: Duration = Duration::from_secs(1);
+/// After this time, an escape is the key Esc, and not the beginning of a sequence.
+const SEQUENCE_PAUSE: Duration = Duration::from_millis(25);
+/// More keys at once are pasted text, and a frame for each would delay the next real key.
+const MAX_DRAWN_KEYS: usize = 32;

@@ -1,6 +1,7 @@
 //! The busiest users or clients of a slot. They own their names, so these outlast a row.
 
 use std::cmp::Reverse;
+use std::collections::HashMap;
 use std::net::IpAddr;
 
 use gate::Direction;
@@ -27,7 +28,7 @@ impl Party {
     }
 
     /// A client stays the same at another IP address.
-    fn is(&self, other: &Self) -> bool {
+    pub(super) fn is(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::User(own), Self::User(other)) => own == other,
             (Self::Client(own), Self::Client(other)) => own.0 == other.0,
@@ -101,30 +102,78 @@ impl Displaced {
         }
     }
 
-    /// Returns the final ranking of a slot, and begins the next one.
+    /// Begins the next slot, and returns the parties of the one that ends.
     pub(in crate::traffic) fn end_slot(
         &mut self,
         period: Period,
         listed: Vec<(Party, Loads)>,
-    ) -> Ranking {
-        let ranking = self.ranking(period, listed);
+    ) -> Ranked {
+        let all = self.in_slot(period, listed);
         *self.0.of_mut(period) = Vec::new();
-        ranking
+        all
     }
 
-    /// The busiest of these and of those with a row.
-    pub(in crate::traffic) fn ranking(
+    /// These parties together with those that have a row.
+    pub(in crate::traffic) fn in_slot(
         &self,
         period: Period,
-        mut listed: Vec<(Party, Loads)>,
-    ) -> Ranking {
+        listed: Vec<(Party, Loads)>,
+    ) -> Ranked {
+        let mut all = Ranked(listed);
         for (party, loads) in self.0.of(period) {
-            add_to(&mut listed, party, *loads);
+            all.add(party, *loads);
         }
+        all
+    }
+}
+
+/// All known users or clients of a slot. None has more messages here than it really had.
+#[derive(Debug)]
+pub(in crate::traffic) struct Ranked(Vec<(Party, Loads)>);
+
+impl Ranked {
+    pub(super) fn add(&mut self, party: &Party, loads: Loads) {
+        add_to(&mut self.0, party, loads);
+    }
+
+    /// Gives each user at least the messages of its clients. These may be known although the user has no row.
+    pub(super) fn raise_to(&mut self, clients: &Self) {
+        let mut sums = HashMap::<&str, Loads>::new();
+        for (client, loads) in &clients.0 {
+            let name = match client.names() {
+                [Some(user), ..] => user,
+                [None, Some(_), _] => "",
+                // The broker may not have accepted it yet, so its user is unknown.
+                [None, None, _] => continue,
+            };
+            let sum = sums.entry(name).or_default();
+            *sum = sum.plus(*loads);
+        }
+
+        for (user, loads) in &mut self.0 {
+            if let Party::User(name) = user
+                && let Some(sum) = sums.remove(name.as_str())
+            {
+                *loads = loads.at_least(sum);
+            }
+        }
+        self.0.extend(
+            sums.into_iter()
+                .map(|(name, sum)| (Party::User(name.to_owned()), sum)),
+        );
+    }
+
+    pub(super) fn sum(&self) -> Loads {
+        self.0
+            .iter()
+            .fold(Loads::default(), |sum, (_, loads)| sum.plus(*loads))
+    }
+
+    pub(super) fn ranking(&self) -> Ranking {
         Ranking::new(|direction| {
-            let chosen = busiest(&listed, direction)
+            let chosen = busiest(&self.0, direction)
                 .into_iter()
-                .filter_map(|at| listed.get(at));
+                .filter_map(|at| self.0.get(at));
             chosen
                 .map(|(party, loads)| (party.clone(), *loads.of(direction)))
                 .collect()

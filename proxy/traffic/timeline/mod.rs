@@ -1,17 +1,20 @@
-//! The traffic in each minute of the last hour, and in each 20 minutes of the last day, in at most 1 MiB.
+//! The traffic in each minute of the last hour, and in each 20 minutes of the last day, in about 1 MiB.
 //!
 //! Slots count from the start of the program. Their totals are differences of the metrics, so they are exact. Their
-//! names come from the rows of [`clients`](super::clients) and [`users`](super::users).
+//! names come from the rows of [`clients`](super::clients) and [`users`](super::users), and from the [`visitors`].
+//! A refused message does not load its receiver, so names and rates count only forwarded ones.
 
 mod busy;
 #[cfg(test)]
 mod tests;
+mod visitors;
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
-pub(super) use busy::Displaced;
+pub(super) use busy::{Displaced, Ranked};
 pub(crate) use busy::{Party, Ranking};
+pub(super) use visitors::{Visit, Visitors};
 
 use super::activity::LastSeconds;
 use super::history::{Period, Sums};
@@ -20,7 +23,7 @@ use super::{ByDirection, BySpan, Loads, Tally};
 #[derive(Debug, Default)]
 pub(super) struct Timeline {
     tracks: BySpan<Track>,
-    /// The uptime, and the messages of all clients until then.
+    /// The uptime, and the forwarded messages of all clients until then.
     seconds: LastSeconds<(Duration, Loads)>,
 }
 
@@ -31,8 +34,8 @@ struct Track {
     ended: VecDeque<Slot>,
     /// The number of the current slot, from 0.
     current: u64,
-    /// The messages before the current slot, by direction.
-    before: [Sums; 2],
+    /// The messages before the current slot.
+    before: Reading,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -42,6 +45,7 @@ pub(crate) struct Slot {
     /// Its length once it has ended.
     pub(crate) seconds: u64,
     pub(crate) totals: ByDirection<Tally>,
+    pub(crate) forwarded: Loads,
     pub(crate) busy: Rankings,
 }
 
@@ -49,6 +53,35 @@ pub(crate) struct Slot {
 pub(crate) struct Rankings {
     pub(crate) users: Ranking,
     pub(crate) clients: Ranking,
+    /// The forwarded messages whose user is known, and those whose client is.
+    pub(crate) with_user: Loads,
+    pub(crate) with_client: Loads,
+}
+
+impl Rankings {
+    pub(super) fn new(clients: &Ranked, mut users: Ranked) -> Self {
+        users.raise_to(clients);
+        Self {
+            users: users.ranking(),
+            clients: clients.ranking(),
+            with_user: users.sum(),
+            with_client: clients.sum(),
+        }
+    }
+}
+
+/// The messages of all clients since the start.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Reading {
+    /// By direction.
+    pub(super) sums: [Sums; 2],
+    pub(super) denied: Loads,
+}
+
+impl Reading {
+    fn forwarded(&self) -> Loads {
+        Loads::of_sums(self.sums).since(self.denied)
+    }
 }
 
 /// A copy of the timeline for a report.
@@ -68,10 +101,10 @@ impl Timeline {
     pub(super) fn end_second(
         &mut self,
         uptime: Duration,
-        all: [Sums; 2],
+        all: Reading,
         end_slot: impl Fn(Period) -> Rankings,
     ) {
-        self.seconds.push((uptime, Loads::of_sums(all)));
+        self.seconds.push((uptime, all.forwarded()));
         for period in Period::ALL {
             let track = self.tracks.of_mut(period);
             let number = uptime.as_secs() / slot_seconds(period);
@@ -85,7 +118,7 @@ impl Timeline {
     pub(super) fn copy(
         &self,
         uptime: Duration,
-        all: [Sums; 2],
+        all: Reading,
         busy: impl Fn(Period) -> Rankings,
     ) -> TimelineCopy {
         let slots = Period::ALL.map(|period| {
@@ -96,7 +129,7 @@ impl Timeline {
         let (then, earlier) = self.seconds.oldest();
         TimelineCopy {
             slots: slots.into(),
-            recent: Loads::of_sums(all).since(earlier),
+            recent: all.forwarded().since(earlier),
             recent_time: uptime.saturating_sub(then),
             uptime,
         }
@@ -124,7 +157,7 @@ impl Timeline {
 
 impl Track {
     /// Ends the current slot, and begins the one with this number.
-    fn begin(&mut self, period: Period, number: u64, all: [Sums; 2], busy: Rankings) {
+    fn begin(&mut self, period: Period, number: u64, all: Reading, busy: Rankings) {
         let first = (number + 1).saturating_sub(slot_count(period));
         self.ended.push_back(self.current_slot(period, all, busy));
         self.ended.retain(|slot| slot.began >= first * slot.seconds);
@@ -135,8 +168,9 @@ impl Track {
         self.before = all;
     }
 
-    fn current_slot(&self, period: Period, [sent, received]: [Sums; 2], busy: Rankings) -> Slot {
-        let [sent_before, received_before] = self.before;
+    fn current_slot(&self, period: Period, all: Reading, busy: Rankings) -> Slot {
+        let [sent, received] = all.sums;
+        let [sent_before, received_before] = self.before.sums;
         let tally = |sums: Sums| Tally {
             messages: sums.messages(),
             bytes: sums.bytes,
@@ -147,6 +181,7 @@ impl Track {
                 sent: tally(sent - sent_before),
                 received: tally(received - received_before),
             },
+            forwarded: all.forwarded().since(self.before.forwarded()),
             busy,
             ..Slot::empty(period, self.current)
         }

@@ -122,10 +122,10 @@ impl Connection {
                 let frame = arrived(header.whole(input)?)?;
                 let method = method(self.version, header, frame)?;
                 if header.channel == Channel(0) {
-                    self.connection_method(from, &method)?;
-                    if from == Side::Broker && matches!(method, Method::ConnectionStart) {
-                        self.guard.read_broker_start(frame);
+                    if from == Side::Broker {
+                        self.note_broker_method(&method, frame);
                     }
+                    self.connection_method(from, &method)?;
                     if self.is_half_closed() && matches!(method, Method::ConnectionCloseOk) {
                         self.end_half_close();
                         // The client expects no answer to sizegate's close.

@@ -3,13 +3,14 @@
 use parsers::amqp091::{
     Close, Fault, FrameHeader, Method, ProtocolHeader, StartOk, Tune, protocol_header,
 };
+use parsers::internal::{CONNECTION_BLOCKED, CONNECTION_UNBLOCKED, blocked_reason};
 
 use super::Halt;
 use super::connection::{Connection, Layer};
 use super::frames::fault;
 use super::incoming::ContentMethod;
 use super::texts::REPLY_SUCCESS;
-use crate::contract::{LoginRefusal, Recorder, Side};
+use crate::contract::{LoginRefusal, Notice, Recorder, Side};
 use crate::guard::Login;
 use crate::text::cut;
 use crate::walk::{FrameHandler, arrived};
@@ -36,6 +37,26 @@ impl Connection {
         self.sides.broker.layer = Layer::Closed;
         self.guard.end_handshake();
         Ok(ProtocolHeader::LEN)
+    }
+
+    /// Reports what a method of the broker on channel 0 tells the operator, before it changes the state.
+    pub(super) fn note_broker_method(&mut self, method: &Method<'_>, frame: &[u8]) {
+        let is_logging_in =
+            self.sides.client.layer > Layer::Start && self.sides.broker.layer < Layer::Opened;
+
+        match method {
+            Method::ConnectionStart => self.guard.read_broker_start(frame),
+            Method::ConnectionClose(close) if is_logging_in => {
+                let why = reason(close).unwrap_or_else(|| "no reason given".into());
+                self.guard.notify(Notice::LoginRefused(why));
+            }
+            Method::Other(CONNECTION_BLOCKED) => {
+                let why = String::from_utf8_lossy(blocked_reason(frame).unwrap_or_default());
+                self.guard.notify(Notice::Blocked(why.into()));
+            }
+            Method::Other(CONNECTION_UNBLOCKED) => self.guard.notify(Notice::Unblocked),
+            _ => {}
+        }
     }
 
     /// Reads a method on channel 0.

@@ -10,10 +10,10 @@ use parsers::mqtt::{
 };
 
 use super::client::{Client, log_in};
-use super::codes::refusal_reason;
+use super::codes::{SERVER_MOVED, USE_ANOTHER_SERVER, refusal_reason};
 use super::connection::Connection;
 use super::{Fault, Halt, LONGEST_PACKET, MessageSize, Stage};
-use crate::contract::{BrokerLimit, Direction, Hints, LimitSign, Recorder, Side};
+use crate::contract::{BrokerLimit, Direction, Hints, LimitSign, Notice, Recorder, Side};
 use crate::guard::Excess;
 use crate::policy::Action;
 use crate::quirks::emqx::DeliveryRefusal;
@@ -108,6 +108,11 @@ impl Connection {
         [flags, code]: [u8; 2],
     ) -> Result<(), Halt> {
         if code != 0 {
+            // A redirect has a notice of its own.
+            if !matches!(code, USE_ANOTHER_SERVER | SERVER_MOVED) {
+                self.guard
+                    .notify(Notice::LoginRefused(refusal_reason(code)));
+            }
             // No packet of a refused client may be processed (MQTT 5.0 §3.1.4-6).
             self.disconnected(Side::Broker, Some(refusal_reason(code)));
             return Ok(());

@@ -14,6 +14,7 @@
 mod hints;
 mod logins;
 mod losses;
+mod notices;
 mod observed;
 mod rare;
 mod refused_ahead;

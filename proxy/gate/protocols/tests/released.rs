@@ -278,7 +278,7 @@ fn an_unfinished_refusal_is_reported_at_the_end_as_a_lower_bound() {
 }
 
 #[test]
-fn a_request_to_the_coordinator_is_reported_without_an_address() {
+fn a_request_to_the_coordinator_is_not_reported() {
     let meter = &mut Meter {
         noted_from: [1, 0],
         ..Meter::default()
@@ -289,10 +289,7 @@ fn a_request_to_the_coordinator_is_reported_without_an_address() {
         &message("amqp10", Side::Client, 0, 10),
         meter,
     );
-    let [Report::Large(request)] = &meter.reports[..] else {
-        panic!("{:?}", meter.reports);
-    };
-    assert_eq!((request.size, &*request.address), (18, ""));
+    assert!(meter.reports.is_empty(), "{:?}", meter.reports);
 }
 
 #[test]

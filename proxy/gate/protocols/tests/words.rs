@@ -290,7 +290,7 @@ pub(super) fn packet(first: u8, rest: &[u8]) -> Vec<u8> {
 }
 
 /// An AMQP 0-9-1 method on channel 0.
-fn method(payload: &[u8]) -> Vec<u8> {
+pub(super) fn method(payload: &[u8]) -> Vec<u8> {
     peers::amqp091::words::frame(1, 0, payload)
 }
 

@@ -13,9 +13,11 @@ use serde::Serialize;
 
 use super::links::{indexes, linked};
 use super::marks::{Standing, percent};
-use super::report::{FullReport, GroupReport, Mark};
+use super::report::{FullReport, GroupDirection, GroupReport, Mark};
+use super::search::FoundBy;
 use super::text::{bytes, count, exact_limit};
 use crate::cli::counted;
+use crate::traffic::MAX_OF_KIND;
 
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Attention {
@@ -38,6 +40,14 @@ pub(crate) struct Attention {
     /// Indexes into `problems`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) problems: Vec<usize>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) found_by: FoundBy,
+    /// The refusals in each vhost, if its user has several.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) by_vhost: Vec<Self>,
+    /// Whether one of its refusals stands for several clients.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) several_clients: bool,
 }
 
 /// The most urgent first.
@@ -65,7 +75,7 @@ pub(crate) enum Severity {
 /// The size of a message beside its limit.
 #[derive(Debug, Serialize)]
 pub(crate) struct Measured {
-    size: u64,
+    pub(super) size: u64,
     limit: u64,
     rule: String,
 }
@@ -85,9 +95,23 @@ pub(super) fn attention(full: &FullReport) -> Vec<Attention> {
     for direction in Direction::ALL {
         let of_senders = senders(full).flat_map(|(index, row)| {
             let rows = of_sender(full, row, direction).into_iter();
-            rows.map(move |it| Attention {
-                row: Some(index),
-                ..it
+            rows.map(move |whole| {
+                let parts = row
+                    .by_vhost
+                    .iter()
+                    .flat_map(|part| of_sender(full, part, direction));
+                let parts =
+                    parts.filter(|part| part.kind == whole.kind && !part.refusals.is_empty());
+                Attention {
+                    row: Some(index),
+                    by_vhost: parts
+                        .map(|part| Attention {
+                            row: Some(index),
+                            ..part
+                        })
+                        .collect(),
+                    ..whole
+                }
             })
         });
         list.extend(of_senders);
@@ -139,6 +163,9 @@ fn problems(full: &FullReport) -> Vec<Attention> {
             },
             name: match names.len() {
                 0 | 1 => names.pop_first().unwrap_or_default(),
+                several if problems.len() >= MAX_OF_KIND => {
+                    format!("at least {}", counted(several, "client"))
+                }
                 several => counted(several, "client"),
             },
             summary: kind.clone(),
@@ -156,14 +183,15 @@ fn problems(full: &FullReport) -> Vec<Attention> {
 fn of_sender(full: &FullReport, row: &GroupReport, direction: Direction) -> Vec<Attention> {
     let way = row.way(direction);
     let counted = way.traffic.latest.hour.refused;
-    let listed = over_limit(full, &row.name, direction, &row.refusals, counted);
+    let listed = over_limit(full, &row.name, direction, &row.refusals, Some(way));
     let (kind, count) = match way.standing {
         _ if !listed.is_empty() => return listed,
         // Other senders have pushed its refusals out of the list.
         Some(Standing::Over) if counted > 0 && full.unlisted_oversized > 0 => {
-            match full.report.dry_run {
-                true => (Concern::DryRun, counted),
-                false => (Concern::Refused, counted),
+            match way.denied.map(|denied| denied.hour.messages) {
+                Some(denied @ 1..) => (Concern::Refused, denied),
+                None if !full.report.dry_run => (Concern::Refused, counted),
+                _ => (Concern::DryRun, counted),
             }
         }
         Some(Standing::Over) if !way.largest_was_over => (Concern::TooLow, 0),
@@ -198,18 +226,18 @@ fn of_unlisted_senders(full: &FullReport, direction: Direction) -> Vec<Attention
     }
     by_name
         .iter()
-        .flat_map(|(name, entries)| over_limit(full, name, direction, entries, 0))
+        .flat_map(|(name, entries)| over_limit(full, name, direction, entries, None))
         .collect()
 }
 
 /// A row for the refusals among these entries of `oversized`, and one for those of a dry run.
-/// `counted` is the figure of the last hour in the sender's row, or 0.
+/// `way` is from the sender's row.
 fn over_limit(
     full: &FullReport,
     name: &str,
     direction: Direction,
     entries: &[usize],
-    counted: u64,
+    way: Option<&GroupDirection>,
 ) -> Vec<Attention> {
     let mut by_kind = BTreeMap::<_, Vec<_>>::new();
     for (&at, entry) in entries.iter().zip(linked(&full.oversized, entries)) {
@@ -222,8 +250,17 @@ fn over_limit(
             by_kind.entry(kind).or_default().push(at);
         }
     }
-    // The list drops entries, and others count on for months. The row is exact, but does not tell the two kinds apart.
-    let exact = (by_kind.len() == 1 && counted > 0).then_some(counted);
+    // The list drops entries, and others count on for months. The row is exact, but a snapshot does not tell the two kinds apart.
+    let has_one_kind = by_kind.len() == 1;
+    let exact = |kind| {
+        let over_limit = way?.traffic.latest.hour.refused;
+        match (way?.denied, kind) {
+            (None, _) => has_one_kind.then_some(over_limit),
+            (Some(denied), Concern::Refused) => Some(denied.hour.messages),
+            (Some(denied), _) => over_limit.checked_sub(denied.hour.messages),
+        }
+    };
+
     let rows = by_kind.into_iter().filter_map(|(kind, refusals)| {
         let messages = linked(&full.oversized, &refusals).map(|it| &it.message);
         let largest = messages.clone().max_by_key(|it| it.size)?;
@@ -236,10 +273,18 @@ fn over_limit(
             .clone()
             .map(|it| it.messages)
             .fold(0, u64::saturating_add);
+        let several_clients = linked(&full.oversized, &refusals).any(|entry| entry.several_clients);
         Some(Attention {
+            several_clients,
             age_seconds: messages.map(|it| it.age_seconds).min(),
             refusals,
-            ..about_size(kind, name, direction, exact.unwrap_or(listed), largest)
+            ..about_size(
+                kind,
+                name,
+                direction,
+                exact(kind).filter(|count| *count > 0).unwrap_or(listed),
+                largest,
+            )
         })
     });
     rows.collect()

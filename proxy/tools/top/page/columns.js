@@ -3,9 +3,11 @@
 /** @import { Content } from "./dom.js" */
 /** @import { Attention, Group, Message, Peak, Report } from "./report.js" */
 /** @import { Column } from "./table.js" */
-import { quiet, tag } from "./dom.js";
+import { note, quiet, tag } from "./dom.js";
+import { isFiltered } from "./filter.js";
+import { cellOf } from "./table.js";
 import { nameLink, view } from "./view.js";
-import { ago, byteRate, bytes, capitalized, count, limitText, listed, messageRate, sizeBeside } from "./words.js";
+import { ago, byteRate, bytes, capitalized, count, counted, limitText, listed, messageRate, sizeBeside } from "./words.js";
 
 /** @type {Column<{age_seconds?: number}>} */
 export const WHEN = {
@@ -88,8 +90,14 @@ export const overCell = messages => messages ? tag("strong", { class: "alarm" },
 /** @param {Report} report */
 export const overHeading = report => report.dry_run ? "Over the limit" : "Refused";
 
+/** @type {(isLowerBound?: boolean) => Content} */
+export const atLeast = isLowerBound => isLowerBound && tag("span", { title: "This may be too low, because a table was full." }, "≥ ");
+
+/** @type {(row: object) => Content} */
+const severalMark = row => "several_clients" in row && quiet(" (several clients)");
+
 /** @param {Group} row */
-export const groupKey = row => [row.name, row.client && row.vhosts];
+export const groupKey = row => [row.name, row.vhosts[0]];
 
 /** @type {(report: Report) => Column<Group | Message>} */
 export const clientColumn = report => ({
@@ -100,7 +108,7 @@ export const clientColumn = report => ({
     const mark = report.has_users && !row.user && quiet("(no user) ");
     if ("vhosts" in row) return [mark, nameLink("client", row.name, row.vhosts[0])];
     // The entry for several clients of a user has no client id.
-    return row.user && !row.client ? nameLink("user", row.user) : [mark, nameLink("client", row.name, row.vhost)];
+    return row.user && !row.client ? [nameLink("user", row.user), severalMark(row)] : [mark, nameLink("client", row.name, row.vhost)];
   },
   layout: "prose",
 });
@@ -115,6 +123,10 @@ export function groupColumns(report, way = view.way) {
   const peak = row => row[way].largest_is_earlier[span] ? { ...row[way], largest: 0, limit_percent: undefined } : row[way];
   /** @type {(column: Column<Peak>) => Column<Group>} */
   const ofPeak = column => ({ ...column, value: row => column.value(peak(row)), cell: row => column.cell?.(peak(row)) });
+  /** @type {<Own extends Column<Group>>(column: Own) => Own} */
+  const bounded = column => ({ ...column, cell: row => [atLeast(row.is_lower_bound[span]), cellOf(column, row)] });
+  /** @param {Group} row */
+  const over = row => report.dry_run ? row[way][span].refused : row[way].denied[span].messages;
   return /** @satisfies {Record<string, Column<Group>>} */ ({
     user: {
       heading: "User",
@@ -124,50 +136,81 @@ export function groupColumns(report, way = view.way) {
     },
     client: clientColumn(report),
     from: { heading: "From", meaning: "The IP address, or the number of a user's clients.", value: row => row.from },
+    protocol: { heading: "Protocol", meaning: "The protocol, as in the log.", value: row => row.protocol, layout: "short" },
+    connections: {
+      heading: "Conns",
+      meaning: "Its open connections.",
+      value: row => row.connections ?? -1,
+      cell: row => row.connections === undefined ? "–" : count(row.connections),
+    },
+    logins: {
+      heading: "Logins",
+      meaning: "Its logins in the last hour. Sort by them to find a reconnect loop.",
+      value: row => row.logins ?? -1,
+      cell: row => row.logins === undefined ? "–" : [atLeast(row.logins_is_lower_bound), count(row.logins)],
+    },
     now: {
       heading: "Now",
-      meaning: `The bytes ${way} a second, over about the last ten seconds.`,
+      meaning: `The bytes ${way} a second, over about the last ten seconds. Refused messages do not count.`,
       value: row => row[way].bytes_per_second,
       cell: row => byteRate(row[way].bytes_per_second),
     },
     pace: {
       heading: "Msg/s now",
-      meaning: `The messages ${way} a second, over about the last ten seconds.`,
+      meaning: `The messages ${way} a second, over about the last ten seconds. Refused messages do not count.`,
       value: row => row[way].messages_per_second,
       cell: row => messageRate(row[way].messages_per_second),
     },
     peakPace: {
       heading: "Peak msg/s",
       meaning: `The most messages in one second of the last ${span}. Choose a --rate above it.`,
-      value: row => row[way].peak_messages_per_second[span],
+      value: row => row[way].peak_messages_per_second?.[span] ?? -1,
+      cell: ({ [way]: { peak_messages_per_second: most } }) => most ? count(most[span]) : "–",
     },
-    messages: {
+    messages: bounded({
       heading: "Messages",
       meaning: `The messages ${way} in the last ${span}, including those over their limit.`,
       value: row => row[way][span].messages,
-    },
-    volume: {
+    }),
+    volume: bounded({
       heading: capitalized(way),
       meaning: `The bytes ${way} in the last ${span}, including messages over their limit.`,
       value: row => row[way][span].bytes,
       cell: row => bytes(row[way][span].bytes),
-    },
-    largest: ofPeak(LARGEST),
+    }),
+    largest: bounded(ofPeak(LARGEST)),
     share: ofPeak(SHARE),
-    over: {
+    over: bounded({
       heading: overHeading(report),
-      meaning: `The messages over their limit in the last ${span}, including those that a dry run has forwarded.`,
-      value: row => row[way][span].refused,
-      cell: row => overCell(row[way][span].refused),
-    },
+      meaning: `The messages ${report.dry_run ? "over their limit" : "that sizegate has refused"} in the last ${span}.`,
+      value: over,
+      cell: row => overCell(over(row)),
+    }),
   });
+}
+
+/**
+ * The sums of the rows that the filter has kept.
+ * @type {(rows: Group[]) => Content}
+ */
+export function totalOf(rows) {
+  const { way, span } = view;
+  /** @param {(traffic: Group["sent"]) => number} figure */
+  const sum = figure => rows.reduce((total, row) => total + figure(row[way]), 0);
+  const bound = rows.some(row => row.is_lower_bound[span]) ? "at least " : "";
+  return isFiltered() && rows.length > 0 && note(`Total of these rows: ${bound}${bytes(sum(traffic => traffic[span].bytes))} ${way} in `
+    + `${counted(sum(traffic => traffic[span].messages), "message")} in the last ${span}. `
+    + `Their rate is now ${byteRate(sum(traffic => traffic.bytes_per_second))}.`);
 }
 
 /**
  * The name in something that needs attention.
  * @type {(report: Report, item: Attention) => Content}
  */
-export function subjectOf(report, { row, name }) {
+export const subjectOf = (report, item) => [subjectLink(report, item), severalMark(item)];
+
+/** @type {(report: Report, item: Attention) => Content} */
+function subjectLink(report, { row, name }) {
   if (!row) return name;
   if (row.table === "rules") return nameLink("rule", report.rules[row.index].rule);
   const group = report[row.table][row.index];

@@ -2,7 +2,7 @@
 
 /** @import { Content } from "./dom.js" */
 /** @import { Group, Oversized, Peak, Report, Span, Way } from "./report.js" */
-import { SHARE, groupColumns, groupKey } from "./columns.js";
+import { SHARE, atLeast, groupColumns, groupKey } from "./columns.js";
 import { byId, joined, note, quiet, render, tag } from "./dom.js";
 import { rowsAt } from "./filter.js";
 import { RULE_FACTS } from "./limits.js";
@@ -32,7 +32,7 @@ function userDetails(report) {
   const user = report.by_user.find(row => row.name === view.name);
   if (!user) return withoutRow(report, row => row.user === view.name);
   return [
-    factList({ "Vhosts": user.vhosts.join(", "), "From": user.from }),
+    factList({ "Vhosts": user.vhosts.join(", "), "From": user.from, ...loginFacts(user) }),
     groupDetails(report, user),
     memberPart(report, "client", report.by_client.filter(row => row.user === user.user), view.way),
   ];
@@ -47,7 +47,10 @@ function clientDetails(report) {
   const trace = [...report.oversized, ...slots.flatMap(slot => [...slot.senders.clients, ...slot.receivers.clients])].find(isThis);
   const user = (client ?? trace)?.user;
   return [
-    factList({ "User": user && nameLink("user", user), "Client id": client?.client, "Vhost": view.vhost, "From": client?.from ?? trace?.peer }),
+    factList({
+      "User": user && nameLink("user", user), "Client id": client?.client, "Vhost": view.vhost, "From": client?.from ?? trace?.peer,
+      ...client && loginFacts(client),
+    }),
     client ? groupDetails(report, client) : withoutRow(report, isThis),
   ];
 }
@@ -91,6 +94,7 @@ const withoutRow = (report, isItsRefusal) => [
 
 /** @type {(report: Report, group: Group) => Content} */
 const groupDetails = (report, group) => [
+  group.is_lower_bound.day && note("A table was full, so these figures may be too low."),
   tag("div", { class: "pair even" }, wayPart(group, "sent"), wayPart(group, "received")),
   refusalPart(report, rowsAt(report.oversized, group.refusals)),
   !group.refusals && group.sent.day.refused + group.received.day.refused > 0
@@ -111,8 +115,8 @@ function wayPart(group, way) {
   const sums = span => {
     const { messages, bytes: volume, refused } = traffic[span];
     if (!messages) return "no messages";
-    return `${counted(messages, "message")}, ${bytes(volume)}, ${count(refused)} over the limit, `
-      + `peak ${count(traffic.peak_messages_per_second[span])} msg/s`;
+    return `${counted(messages, "message")}, ${bytes(volume)}, ${count(refused)} over the limit`
+      + (traffic.peak_messages_per_second ? `, peak ${count(traffic.peak_messages_per_second[span])} msg/s` : "");
   };
   return detailPart(capitalized(way), factList({
     ...peakFacts(traffic),
@@ -122,6 +126,13 @@ function wayPart(group, way) {
     "Last day": sums("day"),
   }));
 }
+
+/** @param {Group} group */
+const loginFacts = group => ({
+  "Protocol": group.protocol,
+  "Connections": group.connections !== undefined && `${count(group.connections)} open`,
+  "Logins": group.logins !== undefined && [atLeast(group.logins_is_lower_bound), `${count(group.logins)} in the last hour`],
+});
 
 /** @param {Peak} peak */
 const peakFacts = peak => ({

@@ -45,6 +45,7 @@ const SCRIPTS: &[&str] = &[
     include_str!("dom.js"),
     include_str!("view.js"),
     include_str!("feed.js"),
+    include_str!("terms.js"),
     include_str!("filter.js"),
     include_str!("table.js"),
     include_str!("columns.js"),

@@ -60,11 +60,12 @@ function effectOf(report, other, exactFrom) {
   const reload = report.reload_age_seconds;
   const isBound = other.limit < exactFrom;
   const isPartial = exactFrom > 0 && limit > 0 && reload !== null && reload <= report.covered_seconds[span];
+  const bound = isBound ? "at most " : isPartial ? "at least " : "";
   const most = other[span].clients.map(client => `${client.name} (${count(client.messages)})`).join(", ");
   return [
-    `A default limit of ${bytes(other.limit)} would refuse ${isBound ? "at most " : ""}${count(other[span].messages)} of these messages`,
+    `A default limit of ${bytes(other.limit)} would refuse ${bound}${count(other[span].messages)} of these messages`,
     most ? `: ${most}.` : ".",
     isBound ? " Rules keep their limits, and may allow some of them." : " Rules keep their limits.",
-    isPartial && ` Messages over ${limitText(limit)} count only since the reload ${ago(reload)}.`,
+    isPartial && ` Messages over ${limitText(limit)} are complete only since the reload ${ago(reload)}.`,
   ];
 }

@@ -45,7 +45,8 @@ function draw() {
 function drawTabs(matches) {
   /** @type {Record<string, number | undefined>} */
   const badges = {
-    refusals: matches?.attention.filter(isRefusal).reduce((sum, item) => sum + item.count, 0),
+    refusals: matches?.attention.filter(item => feed.report?.dry_run ? isRefusal(item) : item.kind === "refused")
+      .reduce((sum, item) => sum + item.count, 0),
     problems: matches?.problems.length,
   };
   render("tabs", TABS.map(tab => {

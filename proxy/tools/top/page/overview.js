@@ -3,7 +3,7 @@
 /** @import { Content } from "./dom.js" */
 /** @import { Matches } from "./filter.js" */
 /** @import { Attention, Group, Report } from "./report.js" */
-import { VHOST, attentionKey, groupColumns, groupKey, isRefusal, overHeading, subjectOf } from "./columns.js";
+import { VHOST, attentionKey, groupColumns, groupKey, isRefusal, overHeading, subjectOf, totalOf } from "./columns.js";
 import { byId, card, joined, note, quiet, render, tag, titled } from "./dom.js";
 import { isFiltered, nothing, rowsAt } from "./filter.js";
 import { shortened, table } from "./table.js";
@@ -46,15 +46,19 @@ function stateCards(report) {
   const { way, span } = view;
   const rules = new Set(report.rules.map(row => row.rule).filter(rule => !isDefault(report, rule))).size + report.unlisted_rules;
   const limits = report[way].limit ? `${limitText(report[way].limit)} by default` : "no default";
-  const over = report.sent[span].refused + report.received[span].refused;
+  const denied = report.denied.sent[span].messages + report.denied.received[span].messages;
+  const over = report.dry_run ? report.sent[span].refused + report.received[span].refused : denied;
   const messages = report.sent[span].messages + report.received[span].messages;
   // Without a client, nothing shows that the broker still answers.
   const broker = report.connections ? "the broker answers" : "none is connected";
+  const troubles = [
+    !report.broker_reachable && "the broker is unreachable",
+    report.blocked_reason !== undefined && `the broker blocks publishers: ${report.blocked_reason}`,
+  ].filter(Boolean).join("; ");
   return [
     figure("Limits", capitalized(report.enforcement), `${limits}, and ${counted(rules, "rule")}`,
       report.enforcement === "enforced" ? "good" : "warning"),
-    figure("Clients", count(report.connections),
-      report.broker_reachable ? broker : tag("strong", { class: "alarm" }, "the broker is unreachable")),
+    figure("Clients", count(report.connections), troubles ? tag("strong", { class: "alarm" }, troubles) : broker),
     figure(`${capitalized(way)} now`, byteRate(report.now[way].bytes_per_second),
       `${messageRate(report.now[way].messages_per_second)} msg/s`),
     figure(`${overHeading(report)} in the last ${span}`, count(over), `of ${counted(messages, "message")}`, over ? "alarm" : ""),
@@ -111,10 +115,12 @@ function busiestCard(report, kind, groups) {
   const columns = groupColumns(report);
   const { from, now, pace, volume, largest, share, over } = columns;
   const label = `Busiest ${kind}s`;
-  return card(titled(label, quiet("Choose a name for its details.")), table({
+  /** @param {Group} row */
+  const forwarded = row => row[way][span][measure] - row[way].denied[span][measure];
+  return card(titled(label, quiet("Choose a name for its details.")), totalOf(groups), table({
     label,
     // This order decides among those that are idle now.
-    rows: [...groups].sort((one, other) => other[way][span][measure] - one[way][span][measure]),
+    rows: [...groups].sort((one, other) => forwarded(other) - forwarded(one)),
     key: groupKey,
     columns: [columns[kind], now, pace, volume, largest, share, over, report.has_vhosts && VHOST, from],
     sortBy: measure === "bytes" ? now.heading : pace.heading,

@@ -6,6 +6,9 @@ export type Count = { messages: number; bytes: number; refused: number };
 export type Volume = { messages: number; bytes: number };
 export type Rate = { bytes_per_second: number; messages_per_second: number };
 
+/** Indexes into `search.terms`. */
+export type Findable = { found_by?: number[] };
+
 export interface Report extends Record<Way, Totals> {
   version: string;
   listen: string[];
@@ -14,6 +17,9 @@ export interface Report extends Record<Way, Totals> {
   reload_age_seconds: number | null;
   connections: number;
   broker_reachable: boolean;
+  blocked_reason?: string;
+  denied: Record<Way, Record<Span, Volume>>;
+  search: { terms: string[][]; largest: number[][]; problems: number[][] };
   dry_run: boolean;
   enforcement: "enforced" | "dry run" | "no limits";
   advertises_limits: boolean;
@@ -59,12 +65,18 @@ export interface Peak {
 }
 
 /** A user or a client. */
-export interface Group extends Record<Way, GroupWay> {
+export interface Group extends Findable, Record<Way, GroupWay> {
   name: string;
   user?: string;
   client?: string;
   from: string;
   vhosts: string[];
+  protocol: string;
+  connections?: number;
+  logins?: number;
+  logins_is_lower_bound?: boolean;
+  is_lower_bound: Record<Span, boolean>;
+  by_vhost?: Group[];
   may_withhold?: boolean;
   refusals?: number[];
   problems?: number[];
@@ -73,14 +85,16 @@ export interface Group extends Record<Way, GroupWay> {
 export interface GroupWay extends Peak, Rate, Record<Span, Count> {
   largest_address?: string;
   largest_is_earlier: Record<Span, boolean>;
-  peak_messages_per_second: Record<Span, number>;
+  peak_messages_per_second: Record<Span, number> | null;
+  denied: Record<Span, Volume>;
 }
 
-export interface Address extends Peak {
+export interface Address extends Findable, Peak {
   address: string;
   users: string[];
   vhosts: string[];
   over_limit: number;
+  by_vhost?: Address[];
   refusals?: number[];
 }
 
@@ -100,11 +114,12 @@ export interface Message {
   age_seconds: number;
 }
 
-export interface Oversized extends Message {
+export interface Oversized extends Findable, Message {
   dry_run: boolean;
+  several_clients?: boolean;
 }
 
-export interface Rule extends Peak {
+export interface Rule extends Findable, Peak {
   kind: string;
   direction: string;
   amount: string | null;
@@ -125,19 +140,26 @@ export interface Problem {
   age_seconds: number;
 }
 
-export interface Slot extends Record<Way, Count>, Record<"senders" | "receivers", { users: Busy[]; clients: Busy[] }> {
+export interface Slot extends Record<Way, Count>, Record<"senders" | "receivers", BusyLists> {
   age_seconds: number;
   seconds: number;
 }
 
-export interface Busy extends Volume {
+export interface BusyLists extends Record<"forwarded" | "unattributed" | "unattributed_to_users", Volume> {
+  users: Busy[];
+  clients: Busy[];
+}
+
+export interface Busy extends Findable, Volume {
   name: string;
   user?: string;
   vhost?: string;
   peer?: string;
 }
 
-export interface Attention {
+export interface Attention extends Findable {
+  by_vhost?: Attention[];
+  several_clients?: boolean;
   kind: "problem" | "refused" | "dry run" | "near" | "too low";
   severity: "alarm" | "warning";
   name: string;

@@ -2,7 +2,7 @@
 
 /** @import { Matches } from "./filter.js" */
 /** @import { Busy, Report } from "./report.js" */
-import { overHeading } from "./columns.js";
+import { atLeast, overHeading } from "./columns.js";
 import { quiet, render, tag } from "./dom.js";
 import { isFiltered } from "./filter.js";
 import { choose, nameLink, view } from "./view.js";
@@ -54,8 +54,8 @@ export function drawTimeline(report, matches, startedAt) {
       tag("button", { type: "button", "aria-label": "Earlier slot", onclick: () => pick(index - 1) }, "‹"),
       tag("button", { type: "button", "aria-label": "Later slot", onclick: () => pick(index + 1) }, "›")),
     tag("dl", { class: "facts" },
-      report.has_users && [tag("dt", {}, "Users"), busyList("user", chosen.users, chosen.seconds)],
-      tag("dt", {}, "Clients"), busyList("client", chosen.clients, chosen.seconds)));
+      report.has_users && [tag("dt", {}, "Users"), busyList("user", chosen)],
+      tag("dt", {}, "Clients"), busyList("client", chosen)));
 }
 
 /**
@@ -69,20 +69,22 @@ function barsOf(report, matches, startedAt) {
   /** @param {Busy[]} names */
   const busiest = names => [...names].sort((one, other) => other[measure] - one[measure]).slice(0, MAX_NAMES);
   return report.timeline[view.span].map(slot => {
-    const { users, clients } = matches.inSlot(way === "sent" ? slot.senders : slot.receivers);
+    const lists = way === "sent" ? slot.senders : slot.receivers;
+    const { users, clients } = matches.inSlot(lists);
     const parts = report.has_users ? users : clients;
     return {
       start: startedAt + report.uptime_seconds - slot.age_seconds,
       age: slot.age_seconds,
       seconds: slot.seconds,
-      total: slot[way][measure],
-      rate: slot[way][measure] / slot.seconds,
-      refused: slot[way].refused,
+      total: lists.forwarded[measure],
+      rate: lists.forwarded[measure] / slot.seconds,
+      refused: report.dry_run ? slot[way].refused : Math.min(slot[way].refused, slot[way].messages - lists.forwarded.messages),
+      unattributed: { user: lists.unattributed_to_users[measure], client: lists.unattributed[measure] },
       users: busiest(users),
       clients: busiest(clients),
       parts,
       // With a filter, the peak is that of the matching names.
-      weight: isFiltered() ? sumOf(clients.length ? clients : parts) : slot[way][measure],
+      weight: isFiltered() ? sumOf(clients.length ? clients : parts) : lists.forwarded[measure],
     };
   });
 }
@@ -157,12 +159,13 @@ function gridStep(highest) {
 
 /**
  * @param {"user" | "client"} kind
- * @param {Busy[]} names
- * @param {number} seconds
+ * @param {Bar} bar
  */
-function busyList(kind, names, seconds) {
-  const items = names.map(busy => tag("li", { "data-key": busy.name },
-    nameLink(kind, busy.name, busy.vhost), " ", tag("span", { class: "short" }, slotRate(busy[view.measure] / seconds))));
+function busyList(kind, bar) {
+  const unknown = bar.unattributed[kind];
+  const items = bar[`${kind}s`].map(busy => tag("li", { "data-key": busy.name }, nameLink(kind, busy.name, busy.vhost), " ",
+    tag("span", { class: "short" }, atLeast(unknown > 0), slotRate(busy[view.measure] / bar.seconds))));
+  if (unknown > 0) items.push(tag("li", { class: "warning" }, `${Math.ceil(100 * unknown / bar.total)} % unattributed`));
   const none = quiet(isFiltered() ? "None of the busiest matches the filter." : "none");
   return tag("dd", {}, items.length ? tag("ul", { class: "inline" }, items) : none);
 }

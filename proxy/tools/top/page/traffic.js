@@ -3,12 +3,12 @@
 /** @import { Matches } from "./filter.js" */
 /** @import { Address, Group, Message, Report } from "./report.js" */
 import { ADDRESS, LARGEST, LIMIT, PEER, RULE, SHARE, SIZE, VHOST, WHEN } from "./columns.js";
-import { clientColumn, groupColumns, groupKey, overCell, overHeading } from "./columns.js";
+import { clientColumn, groupColumns, groupKey, overCell, totalOf } from "./columns.js";
 import { card, note, quiet, render, tag, titled } from "./dom.js";
-import { isFiltered, nothing } from "./filter.js";
+import { nothing } from "./filter.js";
 import { table } from "./table.js";
 import { link, view } from "./view.js";
-import { byteRate, bytes, capitalized, count, counted, listed } from "./words.js";
+import { capitalized, count, listed } from "./words.js";
 
 /** With all rows of a full table, typing into the filter would lag. */
 const MAX_TRAFFIC_ROWS = 100;
@@ -44,19 +44,18 @@ const noTraffic = report =>
  * @param {Group[]} rows
  */
 function groupTable(report, kind, rows) {
-  const { way, span } = view;
   const columns = groupColumns(report);
-  const { from, now, pace, peakPace, messages, volume, largest, share, over } = columns;
-  /** @param {{value: (row: Group) => number}} column */
-  const sum = column => rows.reduce((total, row) => total + column.value(row), 0);
+  const { from, now, pace, peakPace, messages, volume, largest, share, over, protocol, connections, logins } = columns;
   return [
-    isFiltered() && rows.length > 1 && note(`Together, these ${kind}s have ${way} ${bytes(sum(volume))} in `
-      + `${counted(sum(messages), "message")} in the last ${span}. Their rate is now ${byteRate(sum(now))}.`),
+    totalOf(rows),
     table({
       label: `${capitalized(kind)}s`,
       rows,
       key: groupKey,
-      columns: [columns[kind], volume, messages, now, pace, peakPace, largest, share, over, report.has_vhosts && VHOST, from],
+      columns: [
+        columns[kind], volume, messages, now, pace, peakPace, largest, share, over, report.has_vhosts && VHOST, from,
+        kind === "client" && protocol, connections, logins,
+      ],
       sortBy: volume.heading,
       most: MAX_TRAFFIC_ROWS,
       empty: noTraffic(report),
@@ -79,7 +78,7 @@ function addressTable(report, rows) {
     columns: [
       ADDRESS, LARGEST, SHARE,
       {
-        heading: overHeading(report),
+        heading: "Over the limit",
         meaning: "The messages over their limit since the start, including those that a dry run has forwarded.",
         value: row => row.over_limit,
         cell: row => overCell(row.over_limit),

@@ -13,13 +13,28 @@ use crate::tools::shared::marks::Enforcement;
 use crate::tools::shared::report::FullReport;
 use crate::tools::shared::text::{age, printable};
 use crate::tools::top::query;
-use crate::tools::top::tables::headline;
+use crate::tools::top::tables::{blocked, headline};
 
 pub(super) fn state(full: &FullReport, width: u16) -> Line<'static> {
     if !full.sources.is_empty() {
         return headline(full).bold().into();
     }
     let report = &full.report;
+    if let Some(block) = blocked(full) {
+        // The reason comes before all that a narrow screen may cut.
+        let rest = format!(
+            "   {}   sizegate {}",
+            counted(report.connections as usize, "client"),
+            printable(&report.version)
+        );
+        let outage = if report.broker_reachable {
+            ""
+        } else {
+            "broker unreachable   "
+        };
+        return format!("{outage}{block}").red().bold() + rest.into();
+    }
+
     let parts = [
         format!("sizegate {}", printable(&report.version)).bold(),
         match full.enforcement {
@@ -109,7 +124,11 @@ pub(super) fn keys(controls: &Controls, width: u16) -> Line<'static> {
                 filter,
                 details,
                 measure,
-                "% by limit",
+                if controls.view == View::Clients {
+                    "i by logins"
+                } else {
+                    "% by limit"
+                },
                 span,
                 direction,
                 "l largest",

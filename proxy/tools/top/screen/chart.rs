@@ -116,8 +116,9 @@ fn caption(scope: &Scope<'_>, slots: &[SlotReport], width: u16) -> Line<'static>
         let rate = peak.rate(load(scope, peak));
         let rate = measure.pick(byte_rate(rate), format!("{} msg/s", message_rate(rate)));
         line.push_span(format!("   peak {rate}, {} ago", ago(peak)));
-        let [users, clients] = scope.filter.busy(peak.way(query.direction).1);
-        let names = [&clients[..], &[]].map(|clients| leader(&users, clients, measure));
+        let (_, lists) = peak.way(query.direction);
+        let [users, clients] = scope.filter.busy(lists);
+        let names = [&clients[..], &[]].map(|clients| leader(lists, &users, clients, measure));
         let mut endings = names
             .iter()
             .flatten()
@@ -129,8 +130,10 @@ fn caption(scope: &Scope<'_>, slots: &[SlotReport], width: u16) -> Line<'static>
 }
 
 fn load(scope: &Scope<'_>, slot: &SlotReport) -> u64 {
-    let (total, _) = slot.way(scope.query.direction);
-    scope.query.measure().pick(total.bytes, total.messages)
+    scope
+        .query
+        .measure()
+        .of(slot.forwarded(scope.query.direction))
 }
 
 /// The rate that decides the scale and the peak.

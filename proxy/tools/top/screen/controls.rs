@@ -33,10 +33,6 @@ impl Controls {
     }
 
     pub(super) fn press(&mut self, key: KeyEvent) -> ControlFlow<()> {
-        // A character that quickly follows Esc looks like one with Alt.
-        if key.modifiers.contains(KeyModifiers::ALT) && matches!(key.code, KeyCode::Char(_)) {
-            self.go_back();
-        }
         let code = match key.code {
             KeyCode::Char(letter) if key.modifiers.contains(KeyModifiers::CONTROL) => {
                 match letter {
@@ -51,13 +47,20 @@ impl Controls {
         };
         match code {
             KeyCode::Esc => self.go_back(),
-            KeyCode::Char(character) if self.is_typing => self.query.filter.push(character),
+            KeyCode::Char(character) if self.is_typing => self.paste(character),
             KeyCode::Backspace if self.is_typing => _ = self.query.filter.pop(),
             KeyCode::Enter if self.is_typing => self.is_typing = false,
             KeyCode::Char('q') => return ControlFlow::Break(()),
             code => self.navigate(code),
         }
         ControlFlow::Continue(())
+    }
+
+    /// Adds a character to the filter while that is typed. Pasted text never counts as keys.
+    pub(super) fn paste(&mut self, character: char) {
+        if self.is_typing && self.query.filter.len() < MAX_FILTER {
+            self.query.filter.push(character);
+        }
     }
 
     /// The order that `n` chooses next.
@@ -121,6 +124,8 @@ impl Controls {
             'd' => self.query.span = Span::Day,
             'n' => self.sort(Sort::Now(self.next_measure()), self.query.direction),
             '%' => self.sort(Sort::Share, self.query.direction),
+            'i' => self.sort(Sort::Logins, self.query.direction),
+            'e' => self.sort(Sort::Connections, self.query.direction),
             'r' => self.sort(Sort::Bytes, Direction::ToClient),
             's' => self.sort(Sort::Bytes, Direction::ToBroker),
             'm' => self.sort(Sort::Messages, Direction::ToBroker),
@@ -163,3 +168,5 @@ impl Controls {
 
 /// The characters that an arrow key scrolls to the side.
 const SCROLLED_COLUMNS: isize = 20;
+/// In bytes. It is enough for the longest vhost, user and client id together.
+const MAX_FILTER: usize = 1_024;

@@ -12,10 +12,10 @@ use crate::tools::shared::report::{Count, GroupDirection, GroupReport, RuleRepor
 use crate::tools::shared::text::{Heading, age, bytes, count, exact_limit};
 use crate::tools::shared::timeline::SlotReport;
 use crate::tools::top::columns::{FROM, USERS, VHOST, WHO};
-use crate::tools::top::query::Span;
-use crate::tools::top::tables::problems::result;
-use crate::tools::top::tables::timeline::{ago, clock};
-use crate::tools::top::tables::{Row, Scope, Subject, byte_rate, message_rate, share};
+use crate::tools::top::query::{Measure, Span};
+use crate::tools::top::tables::problems::{SEVERAL, result};
+use crate::tools::top::tables::timeline::{ago, clock, unattributed};
+use crate::tools::top::tables::{Row, Scope, Subject, bound, byte_rate, message_rate, share};
 
 pub(super) fn details(sheet: &mut Sheet, scope: &Scope<'_>, row: &Row<'_>) {
     let mut details = Details { sheet, scope };
@@ -85,7 +85,7 @@ impl Details<'_> {
                 .full
                 .by_client
                 .iter()
-                .filter(|it| it.user == user.user),
+                .filter(|it| it.user == user.user && it.vhosts.is_subset(&user.vhosts)),
         );
         clients.sort_by_key(|it| Reverse(it.sent.traffic.latest.hour.bytes));
         self.sheet.title(&format!(
@@ -107,7 +107,29 @@ impl Details<'_> {
         self.sheet
             .field("Client id", group.client.as_deref().unwrap_or_default());
         self.sheet.field("Vhost", &joined(&group.vhosts));
-        self.sheet.field(FROM.name, &group.from);
+        let connections = group
+            .connections
+            .map(|open| counted(open as usize, "connection"));
+        let logins = group.logins.map(|logins| {
+            format!(
+                "{}{} in the last hour",
+                bound(group.logins_is_lower_bound),
+                counted(logins as usize, "login")
+            )
+        });
+        let origin = [&group.from, &group.protocol]
+            .into_iter()
+            .chain(&connections)
+            .chain(&logins);
+        self.sheet
+            .field(FROM.name, &joined(origin.filter(|text| !text.is_empty())));
+        if group.is_lower_bound.day {
+            self.sheet.field(
+                "Incomplete",
+                "A table was full, so these figures may be too low.",
+            );
+        }
+
         self.way("SENT", &group.sent);
         if group.may_withhold {
             self.sheet.field("Unseen", "With MQTT 5.0 or AMQP 1.0, it is told its limit, so its library may hold back a larger message; see --no-advertise.");
@@ -201,7 +223,14 @@ impl Details<'_> {
         let mut cause_before = None;
         for entry in entries {
             let it = &entry.message;
-            let cause = (&it.client.name, it.way(), it.limit, &it.rule);
+            let name = it.client.name.clone() + if entry.several_clients { SEVERAL } else { "" };
+            let cause = (
+                &it.client.name,
+                entry.several_clients,
+                it.way(),
+                it.limit,
+                &it.rule,
+            );
             if cause_before.replace(cause) != Some(cause) {
                 let role = match it.way() {
                     Direction::ToBroker => "Sender",
@@ -210,8 +239,7 @@ impl Details<'_> {
                 self.sheet.field(
                     role,
                     &format!(
-                        "{}; limit {}, set by {}",
-                        it.client.name,
+                        "{name}; limit {}, set by {}",
                         exact_limit(it.limit),
                         it.rule
                     ),
@@ -264,6 +292,11 @@ impl Details<'_> {
         for (direction, title) in Direction::ALL.into_iter().zip(["SENT", "RECEIVED"]) {
             let (total, lists) = slot.way(direction);
             self.sheet.title(&format!("{title}: {}", sums(total)));
+            if lists.unattributed.messages > 0 {
+                let [bytes, messages] = [Measure::Bytes, Measure::Messages]
+                    .map(|measure| unattributed(slot, direction, measure));
+                self.sheet.field("Unattributed", &format!("{bytes} of the bytes and {messages} of the messages, so the rates below may be too low"));
+            }
             for (mut label, list) in ["Users", "Clients"]
                 .into_iter()
                 .zip(self.scope.filter.busy(lists))

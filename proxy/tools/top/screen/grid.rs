@@ -1,4 +1,4 @@
-//! One table on the screen. A narrow screen drops columns before it cuts a name.
+//! One table on the screen. A narrow screen drops its minor columns, and then shortens long names in the middle.
 
 use ratatui::buffer::Buffer;
 use ratatui::layout::Constraint::{Fill, Length};
@@ -11,9 +11,7 @@ use unicode_width::UnicodeWidthStr;
 
 use super::style_of;
 use crate::tools::shared::text::{Heading, printable};
-use crate::tools::top::columns::{
-    DETAIL, MOST_BYTES, MOST_FROM, MOST_MESSAGES, OVER_IN_WORDS, PER_SECOND,
-};
+use crate::tools::top::columns::{DETAIL, MOST_FROM, OVER_IN_WORDS, PER_SECOND, UTC};
 use crate::tools::top::tables::{Listing, Row};
 
 #[derive(Debug)]
@@ -37,6 +35,17 @@ struct Column {
     /// The characters that are scrolled out, and those that are visible; `hidden + width <= needed`.
     hidden: usize,
     width: usize,
+}
+
+impl Column {
+    /// The room that a long name has to leave for it.
+    fn reserve(&self) -> usize {
+        match self.heading {
+            _ if self.rank > MAX_MAJOR_RANK || self.heading == UTC => 0,
+            heading if heading.is_number => self.needed + GAP,
+            _ => self.needed.min(MIN_NAME) + GAP,
+        }
+    }
 }
 
 impl<'a> Grid<'a> {
@@ -119,18 +128,21 @@ impl<'a> Grid<'a> {
     fn fit(&self, columns: &mut [Column], mut room: usize) {
         let mut ranked = Vec::from_iter(columns);
         ranked.sort_by_key(|it| it.rank);
+        let mut reserved: usize = ranked.iter().map(|column| column.reserve()).sum();
+
         for column in ranked {
-            let is_leader =
-                column.rank == 1 && [MOST_BYTES, MOST_MESSAGES].contains(&column.heading);
-            column.width = if column.needed <= room {
-                column.needed
-            } else if column.rank == 0 || is_leader {
-                // A name that is cut in any case must not cost the other rows all their figures.
-                let widths = self.rows().map(|it| it.cell(column.heading).width());
-                widths
-                    .filter(|it| *it <= room)
-                    .fold(room * 2 / 3, usize::max)
-            } else if PROSE.contains(&column.heading) && room >= MIN_PROSE {
+            reserved -= column.reserve();
+            let is_prose = PROSE.contains(&column.heading);
+            let wanted = match column.heading.is_number || is_prose || column.rank > MAX_MAJOR_RANK
+            {
+                true => column.needed,
+                false => column
+                    .needed
+                    .min(room.saturating_sub(reserved).max(MIN_NAME)),
+            };
+            column.width = if wanted <= room {
+                wanted
+            } else if column.rank == 0 || is_prose && room >= MIN_PROSE {
                 room
             } else {
                 continue;
@@ -229,3 +241,7 @@ const GAP: usize = 2;
 /// The columns whose beginning is of use without the rest, if it has [`MIN_PROSE`] characters.
 const PROSE: [Heading; 3] = [DETAIL, MOST_FROM, OVER_IN_WORDS];
 const MIN_PROSE: usize = 10;
+/// The columns up to this rank have the sizes and the rates.
+const MAX_MAJOR_RANK: u8 = 4;
+/// No name is shortened further to make room for other columns.
+const MIN_NAME: usize = 24;

@@ -33,14 +33,15 @@ pub(super) fn help(sheet: &mut Sheet, full: &FullReport) {
 }
 
 #[rustfmt::skip]
-const KEYS: [(&str, &str); 9] = [
+const KEYS: [(&str, &str); 10] = [
     ("1 to 8, Tab", "choose a view"),
     ("arrows", "select a row; → shows more columns and long names"),
     ("Enter, Esc", "show all about the selected row, and go back"),
-    ("/", "filter by user, client id, vhost, IP address or address"),
+    ("/", "filter by any name or address, or as in vhost:shop and cam-07*"),
     ("n", "sort by bytes now or by messages now; the timeline follows"),
     ("s, r", "show sent or received messages, and sort by their bytes"),
     ("l, %, x, m, f", "sort by LARGEST, OF LIMIT, OVER, MESSAGES or MSG/S"),
+    ("i, e", "sort by LOGINS to find a reconnect loop, or by CONNS"),
     ("h, d", "show the last hour or the last day"),
     ("p, q", "pause or resume, and quit"),
 ];

@@ -72,6 +72,10 @@ impl Screen {
         self.controls.press(key)
     }
 
+    pub(super) fn paste(&mut self, character: char) {
+        self.controls.paste(character);
+    }
+
     pub(super) fn draw(&mut self, buffer: &mut Buffer, now: SystemTime) {
         if let Some(next) = self.next.take_if(|_| !self.controls.is_paused) {
             (self.report, self.taken) = next;

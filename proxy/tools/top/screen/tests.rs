@@ -73,13 +73,13 @@ impl Desk {
 
     /// After these keys, the screen has each part, apart from spacing. A part that begins with `!` is absent.
     #[track_caller]
-    fn expect(&mut self, keys: &str, parts: &[&str]) {
+    pub(crate) fn expect(&mut self, keys: &str, parts: &[&str]) {
         expect(&self.press(keys), parts);
     }
 }
 
 #[track_caller]
-fn expect(screen: &str, parts: &[&str]) {
+pub(crate) fn expect(screen: &str, parts: &[&str]) {
     let words = Vec::from_iter(screen.split_whitespace()).join(" ");
     for part in parts {
         let is_right = part
@@ -146,7 +146,7 @@ fn the_overview_has_the_state_the_peak_what_needs_attention_and_who_is_busy_now(
             "peak 4Mi/s, 10m ago, by search search-reindex",
             "█",
             "─!",
-            "sensor 2 refused 20s up to 2Mi; the default is 1Mi",
+            "sensor (several clients) 2 refused 20s up to 2Mi",
             "uploader near its limit",
             "OVER camera iot 600Ki/s 1 ",
             "q quit",
@@ -296,7 +296,10 @@ fn a_client_id_finds_its_addresses_and_the_rates_of_its_user() {
 #[test]
 fn the_details_of_a_client_explain_its_vanished_message() {
     let mut desk = Desk::new(shop());
-    desk.expect("/0777\n", &["> sensor 2 refused", "sensor sensor-0777"]);
+    desk.expect(
+        "/0777\n",
+        &["> sensor (several clients) 2 refused", "sensor sensor-0777"],
+    );
     desk.expect(
         "↓\n",
         &[
@@ -305,6 +308,7 @@ fn the_details_of_a_client_explain_its_vanished_message() {
             "2Mi, 200% of the limit, 20s ago, to dump",
             "With MQTT 5.0 or AMQP 1.0",
             "may hold back",
+            "Sender sensor (several clients)",
             "2 refused: 2Mi to dump",
             "PROBLEMS: none",
         ],
@@ -327,7 +331,7 @@ fn each_view_shows_full_tables_with_wide_and_control_characters() {
     for size in [(80, 24), (160, 50)] {
         desk.size = size;
         for view in ["1", "2", "3", "4", "5", "6\n", "7", "8"] {
-            desk.expect(view, &["n000工場�[2J��<U+009B>e\u{301}", "q quit"]);
+            desk.expect(view, &["0工場�[2J��<U+009B>e\u{301}", "q quit"]);
             desk.press("\n⇲\x1b⇲→\n");
         }
         desk.expect("5/?\n", &notes);
@@ -350,13 +354,21 @@ fn the_longest_names_fit_a_screen_of_any_size() {
 }
 
 #[test]
-fn a_narrow_screen_drops_columns_before_it_cuts_a_name() {
-    Desk::new(shop()).expect("3→→→→", &["> camera", "--limit user:uploader=8Mi"]);
-    for length in [10, 40, 60, 74] {
-        let text = "x".repeat(length);
+fn a_narrow_screen_shortens_a_long_name_to_keep_the_sizes() {
+    Desk::new(shop()).expect("3→→→→→→", &["> camera", "--limit user:uploader=8Mi"]);
+    for length in [5, 59, 74, 200] {
+        let text = "x".repeat(length) + "z";
         let mut desk = Desk::new(crowd(2, &text));
         for view in ["1", "2", "3", "4", "5", "7"] {
-            desk.expect(view, &[&format!("n001{text}")]);
+            desk.expect(
+                view,
+                &[
+                    "n001xxx",
+                    "xxxz ",
+                    "87.9Ki 89960",
+                    if length > 5 { "x…x" } else { "!x…x" },
+                ],
+            );
         }
     }
 }
@@ -365,7 +377,7 @@ fn a_narrow_screen_drops_columns_before_it_cuts_a_name() {
 fn keys_reach_each_row_and_the_whole_of_a_long_name() {
     let text = format!("{0}middle{0}end", "x".repeat(45));
     let mut desk = Desk::new(crowd(40, &text));
-    desk.expect("u", &["> n000", "x…x", "xend 87.9Ki/s", "!middle"]);
+    desk.expect("u", &["> n000", "x…x", "xend 0 0 87.9Ki", "!middle"]);
     desk.expect("↓j", &["> n002"]);
     desk.expect("⇟k", &["> n019"]);
     desk.expect("⇲", &["> n039", "(23-40 of 40)"]);
@@ -407,7 +419,13 @@ fn the_new_parts_are_unavailable_from_an_older_sizegate() {
         json = json.replace(&format!("\"{key}\":"), "\"unknown\":");
     }
     let mut desk = Desk::new(with_marks(serde_json::from_str(&json).unwrap()));
-    desk.expect("", &["timeline are unavailable", "sensor 2 refused"]);
+    desk.expect(
+        "",
+        &[
+            "timeline are unavailable",
+            "sensor (several clients) 2 refused",
+        ],
+    );
     desk.expect(
         "3",
         &[
@@ -426,7 +444,7 @@ fn the_help_explains_each_column_of_numbers() {
     let mut desk = Desk::new(shop());
     desk.size = (160, 50);
     let help = desk.press("?");
-    let names = "WHO WHAT DETAIL USER USERS CLIENT VHOST ADDRESS RULE RULES RESULT SIZE DIRECTION NEEDS ATTENTION PEAK";
+    let names = "WHO WHAT DETAIL USER USERS CLIENT VHOST ADDRESS RULE RULES RESULT SIZE DIRECTION NEEDS ATTENTION PEAK PROTOCOL";
     for _ in 0..8 {
         let screen = desk.press("\t");
         let headings = screen

@@ -83,6 +83,9 @@ pub(super) fn draw(
         _ => None,
     };
     let mut notes = Sheet::new(area.width);
+    for total in listings.iter().flat_map(|listing| &listing.total) {
+        notes.text(total);
+    }
     for note in self::notes(scope, view, cursor) {
         notes.text(&note);
     }

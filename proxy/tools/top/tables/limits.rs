@@ -14,7 +14,7 @@ pub(crate) fn rules<'a>(scope: &Scope<'a>) -> Listing<'a> {
     let kept = full
         .rules
         .iter()
-        .filter(|it| !it.is_duplicate && scope.filter.keeps_rule(it));
+        .filter(|it| !it.is_duplicate && scope.filter.keeps(&it.found_by));
     let rows = kept.map(|it| {
         let tone = match it.refused.messages + it.would_refuse.messages {
             0 if it.mark.is_some() || !it.throttled.is_empty() => Tone::Warning,
@@ -54,6 +54,7 @@ pub(crate) fn rules<'a>(scope: &Scope<'a>) -> Listing<'a> {
             (OVER_IN_WORDS, 3),
         ],
         sorted_by: None,
+        total: None,
         rows: rows.collect(),
     }
 }
@@ -82,11 +83,9 @@ fn over(rule: &RuleReport) -> String {
 
 pub(crate) fn largest<'a>(scope: &Scope<'a>) -> Listing<'a> {
     let kept = scope
-        .full
-        .report
-        .largest
-        .iter()
-        .filter(|it| scope.filter.keeps_message(it));
+        .filter
+        .rows(&scope.full.report.largest, &scope.full.search.largest)
+        .into_iter();
     let rows = kept.map(|it| {
         let cells = [
             (CLIENT, scope.name(&it.client)),
@@ -121,6 +120,7 @@ pub(crate) fn largest<'a>(scope: &Scope<'a>) -> Listing<'a> {
             (AGO, 3),
         ],
         sorted_by: Some(SIZE),
+        total: None,
         rows: rows.collect(),
     }
 }
@@ -147,18 +147,19 @@ pub(crate) fn other_limits<'a>(scope: &Scope<'a>) -> Listing<'a> {
             .filter(|it| scope.filter.keeps_name(&it.name));
         let clients =
             Vec::from_iter(clients.map(|it| format!("{} ({})", it.name, count(it.messages))));
-        let bound = if other.limit < exact_from {
-            "at most "
-        } else {
-            ""
+        let refused = |span: Span| {
+            let covered = *span.of(&full.report.covered_seconds);
+            let bound = match full.reload_age_seconds {
+                _ if other.limit < exact_from => "at most ",
+                Some(age) if exact_from > 0 && age <= covered => "at least ",
+                _ => "",
+            };
+            format!("{bound}{}", count(span.of(&other.refused).messages))
         };
         let cells = [
             (LIMIT, bytes(other.limit)),
-            (
-                HOUR,
-                format!("{bound}{}", count(other.refused.hour.messages)),
-            ),
-            (DAY, format!("{bound}{}", count(other.refused.day.messages))),
+            (HOUR, refused(Span::Hour)),
+            (DAY, refused(Span::Day)),
             (MOST_FROM, clients.join(", ")),
         ];
         (scope.filter.is_empty() || !clients.is_empty())
@@ -185,6 +186,7 @@ pub(crate) fn other_limits<'a>(scope: &Scope<'a>) -> Listing<'a> {
         printed: vec![LIMIT, HOUR, DAY, MOST_FROM],
         shown: vec![(LIMIT, 0), (HOUR, 1), (DAY, 1), (MOST_FROM, 2)],
         sorted_by: None,
+        total: None,
         rows: rows.collect(),
     }
 }

@@ -21,15 +21,18 @@ use crate::tools::shared::report::{
 };
 use crate::tools::shared::text::{Heading, age, bytes, count, notable_age, printable};
 use crate::tools::shared::timeline::SlotReport;
+use crate::traffic::ProblemKind;
 
 #[derive(Debug, Default)]
 pub(crate) struct Listing<'a> {
     pub(super) title: String,
-    /// The columns of `--once`. Scripts read them, so they do not change.
+    /// The columns of `--once`. Scripts read them, so new ones come last.
     pub(super) printed: Vec<Heading>,
     /// The columns of the screen, each with its rank. A narrow screen drops the highest ranks, and 0 is the row's name.
     pub(super) shown: Vec<(Heading, u8)>,
     pub(super) sorted_by: Option<Heading>,
+    /// The sums of the rows that a filter has kept.
+    pub(super) total: Option<String>,
     pub(super) rows: Vec<Row<'a>>,
 }
 
@@ -37,8 +40,8 @@ impl Listing<'_> {
     /// Only some sites have a column such as that of vhosts.
     pub(super) fn has(&self, heading: Heading) -> bool {
         self.rows
-            .first()
-            .is_some_and(|row| row.cells.iter().any(|(it, _)| *it == heading))
+            .iter()
+            .any(|row| row.cells.iter().any(|(it, _)| *it == heading))
     }
 }
 
@@ -197,18 +200,32 @@ pub(super) fn headline(full: &FullReport) -> String {
             ages.join(" to ")
         );
     }
+    let block = blocked(full)
+        .map(|text| format!(", {text}"))
+        .unwrap_or_default();
     let clients = if report.connections == 1 {
         "client"
     } else {
         "clients"
     };
     format!(
-        "sizegate {} on {}, up {}, {} {clients}{mode}",
+        "sizegate {} on {}, up {}, {} {clients}{mode}{block}",
         report.version,
         report.listen.join(" "),
         age(report.uptime_seconds),
         count(report.connections),
     )
+}
+
+/// What the first line says while the broker blocks publishers.
+pub(super) fn blocked(full: &FullReport) -> Option<String> {
+    let reason = full.blocked_reason.as_ref()?;
+    Some(format!("{}: {}", ProblemKind::Blocked, printable(reason)))
+}
+
+/// The mark before a figure that may be too low.
+pub(super) fn bound(is_lower_bound: bool) -> &'static str {
+    if is_lower_bound { "≥" } else { "" }
 }
 
 fn listed<'a>(names: impl IntoIterator<Item = &'a String>) -> String {

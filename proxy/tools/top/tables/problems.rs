@@ -9,34 +9,33 @@ use crate::tools::top::query::Span;
 
 pub(crate) fn attention<'a>(scope: &Scope<'a>) -> Listing<'a> {
     let all = &scope.full.attention;
-    let rows = Vec::from_iter(
-        all.iter()
-            .filter(|it| scope.filter.keeps_attention(it))
-            .map(|it| {
-                let name = if it.name.is_empty() {
-                    "(site)"
-                } else {
-                    &it.name
-                };
-                let cells = [
-                    (WHO, name.to_owned()),
-                    (WHAT, it.summary.clone()),
-                    (AGO, it.age_seconds.map_or("-".into(), age)),
-                    (DETAIL, it.detail.clone()),
-                ];
-                let tone = match it.severity {
-                    Severity::Alarm => Tone::Alarm,
-                    Severity::Warning => Tone::Warning,
-                };
-                let lasting = if it.kind == Concern::Problem {
-                    &it.summary
-                } else {
-                    &it.name
-                };
-                Row::new((it.kind, lasting), Subject::Attention(it), tone, cells)
-            }),
-    );
-    let title = match all.len() - rows.len() {
+    let rows = Vec::from_iter(scope.filter.attention(all).into_iter().map(|it| {
+        let name = if it.name.is_empty() {
+            "(site)"
+        } else {
+            &it.name
+        };
+        let cells = [
+            (
+                WHO,
+                name.to_owned() + if it.several_clients { SEVERAL } else { "" },
+            ),
+            (WHAT, it.summary.clone()),
+            (AGO, it.age_seconds.map_or("-".into(), age)),
+            (DETAIL, it.detail.clone()),
+        ];
+        let tone = match it.severity {
+            Severity::Alarm => Tone::Alarm,
+            Severity::Warning => Tone::Warning,
+        };
+        let lasting = if it.kind == Concern::Problem {
+            &it.summary
+        } else {
+            &it.name
+        };
+        Row::new((it.kind, lasting), Subject::Attention(it), tone, cells)
+    }));
+    let title = match all.len().saturating_sub(rows.len()) {
         _ if all.is_empty() => "Nothing needs attention.".to_owned(),
         0 => "NEEDS ATTENTION".to_owned(),
         hidden => format!("NEEDS ATTENTION, {hidden} hidden by the filter"),
@@ -50,10 +49,10 @@ pub(crate) fn attention<'a>(scope: &Scope<'a>) -> Listing<'a> {
 }
 
 pub(crate) fn problems<'a>(scope: &Scope<'a>) -> Listing<'a> {
-    let all = scope.full.problems.iter().enumerate();
-    let kept = all
-        .filter(|(at, _)| scope.filter.keeps_problem(*at))
-        .map(|(_, it)| it);
+    let kept = scope
+        .filter
+        .rows(&scope.full.problems, &scope.full.search.problems)
+        .into_iter();
     let oversized = kept_oversized(scope).map(|it| match it.dry_run {
         true => "messages over their limit",
         false => "messages refused",
@@ -108,6 +107,7 @@ pub(crate) fn problems<'a>(scope: &Scope<'a>) -> Listing<'a> {
             (DETAIL, 4),
         ],
         sorted_by: None,
+        total: None,
         rows: rows.collect(),
     }
 }
@@ -115,13 +115,14 @@ pub(crate) fn problems<'a>(scope: &Scope<'a>) -> Listing<'a> {
 pub(crate) fn oversized<'a>(scope: &Scope<'a>) -> Listing<'a> {
     let rows = kept_oversized(scope).map(|it| {
         let (message, client) = (&it.message, &it.message.client);
+        let name = scope.name(client) + if it.several_clients { SEVERAL } else { "" };
         // The IP address is also the name of a client that has no other.
         let with_address = match client.peer.to_string() {
             address if address == client.name => address,
-            address => format!("{} {address}", scope.name(client)),
+            address => format!("{name} {address}"),
         };
         let cells = [
-            (WHO, scope.name(client)),
+            (WHO, name),
             (CLIENT, with_address),
             (FROM, client.peer.to_string()),
             (ADDRESS, message.address.clone()),
@@ -175,15 +176,21 @@ pub(crate) fn oversized<'a>(scope: &Scope<'a>) -> Listing<'a> {
             (RESULT, 4),
         ],
         sorted_by: None,
+        total: None,
         rows: rows.collect(),
     }
 }
 
 fn kept_oversized<'a>(scope: &Scope<'a>) -> impl Iterator<Item = &'a OversizedReport> {
-    let all = scope.full.oversized.iter().enumerate();
-    all.filter(|(at, _)| scope.filter.keeps_refusal(*at))
-        .map(|(_, it)| it)
+    scope
+        .full
+        .oversized
+        .iter()
+        .filter(|entry| scope.filter.keeps(&entry.found_by))
 }
+
+/// Follows the name of a user whose clients share an entry.
+pub(crate) const SEVERAL: &str = " (several clients)";
 
 pub(crate) fn result(entry: &OversizedReport) -> &'static str {
     match (entry.dry_run, entry.message.is_repeated) {

@@ -3,10 +3,12 @@
 use std::cmp::Reverse;
 use std::time::{Duration, UNIX_EPOCH};
 
-use super::{Listing, Row, Scope, Subject, Tone, byte_rate, message_rate};
+use gate::Direction;
+
+use super::{Listing, Row, Scope, Subject, Tone, bound, byte_rate, message_rate};
 use crate::tools::shared::marks::NO_USER;
 use crate::tools::shared::text::count;
-use crate::tools::shared::timeline::{BusyReport, SlotReport};
+use crate::tools::shared::timeline::{BusyLists, BusyReport, SlotReport};
 use crate::tools::top::columns::*;
 use crate::tools::top::query::Measure;
 
@@ -19,24 +21,37 @@ pub(crate) fn slots<'a>(scope: &Scope<'a>) -> Listing<'a> {
             ..Listing::default()
         };
     };
-    let rows = query.span.of(timeline).iter().rev().filter_map(|slot| {
+    let slots = query.span.of(timeline);
+    let has_unknown = slots
+        .iter()
+        .any(|slot| slot.way(query.direction).1.unattributed.messages > 0);
+    let rows = slots.iter().rev().filter_map(|slot| {
         let (total, lists) = slot.way(query.direction);
         let [users, clients] = scope.filter.busy(lists);
+        let forwarded = slot.forwarded(query.direction);
         let cells = [
             (AGO, ago(slot)),
             (UTC, clock(scope, slot)),
-            (BYTE_RATE, byte_rate(slot.rate(total.bytes))),
-            (MESSAGE_RATE, message_rate(slot.rate(total.messages))),
+            (BYTE_RATE, byte_rate(slot.rate(forwarded.bytes))),
+            (MESSAGE_RATE, message_rate(slot.rate(forwarded.messages))),
             (OVER, count(total.refused)),
             (
                 MOST_BYTES,
-                leader(&users, &clients, Measure::Bytes).unwrap_or_default(),
+                leader(lists, &users, &clients, Measure::Bytes).unwrap_or_default(),
             ),
             (
                 MOST_MESSAGES,
-                leader(&users, &clients, Measure::Messages).unwrap_or_default(),
+                leader(lists, &users, &clients, Measure::Messages).unwrap_or_default(),
             ),
         ];
+        let unknown = has_unknown.then(|| {
+            (
+                UNATTRIBUTED,
+                unattributed(slot, query.direction, query.measure()),
+            )
+        });
+        let cells = cells.into_iter().chain(unknown);
+
         let began = scope
             .full
             .report
@@ -64,6 +79,7 @@ pub(crate) fn slots<'a>(scope: &Scope<'a>) -> Listing<'a> {
             OVER,
             MOST_BYTES,
             MOST_MESSAGES,
+            UNATTRIBUTED,
         ],
         shown: vec![
             (AGO, 0),
@@ -71,10 +87,12 @@ pub(crate) fn slots<'a>(scope: &Scope<'a>) -> Listing<'a> {
             (BYTE_RATE, bytes),
             (MESSAGE_RATE, messages),
             (OVER, 3),
+            (UNATTRIBUTED, 2),
             (MOST_BYTES, bytes),
             (MOST_MESSAGES, messages),
         ],
         sorted_by: None,
+        total: None,
         rows: rows.collect(),
     }
 }
@@ -87,11 +105,24 @@ pub(crate) fn busiest<'a>(scope: &Scope<'a>, slot: &SlotReport) -> Vec<Listing<'
     let tables = tables.filter(|(heading, _)| scope.full.has_users || *heading == CLIENT);
     let listings = tables.map(|(heading, mut busy)| {
         busy.sort_by_key(|it| Reverse(measure.pick(it.bytes, it.messages)));
+        let unknown = if heading == USER {
+            lists.unattributed_to_users
+        } else {
+            lists.unattributed
+        };
+        let bound = bound(unknown.messages > 0);
         let rows = busy.iter().take(RANKED).map(|it| {
             let cells = [
                 (heading, it.name.clone()),
-                (BYTE_RATE, byte_rate(slot.rate(it.bytes))),
-                (MESSAGE_RATE, message_rate(slot.rate(it.messages))),
+                (
+                    BYTE_RATE,
+                    format!("{bound}{}", byte_rate(slot.rate(it.bytes))),
+                ),
+                (
+                    MESSAGE_RATE,
+                    format!("{bound}{}", message_rate(slot.rate(it.messages)))
+                        .replace("≥<0.1", ">0"),
+                ),
             ];
             let cells = cells
                 .into_iter()
@@ -114,24 +145,47 @@ pub(crate) fn busiest<'a>(scope: &Scope<'a>, slot: &SlotReport) -> Vec<Listing<'
 }
 
 /// The busiest user, or its client if that has caused most of the user's load.
+/// The name has a mark if the unattributed messages could hide a busier one.
 pub(crate) fn leader(
+    lists: &BusyLists,
     users: &[&BusyReport],
     clients: &[&BusyReport],
     measure: Measure,
 ) -> Option<String> {
-    let load = |it: &BusyReport| measure.pick(it.bytes, it.messages);
-    let user = users
-        .iter()
-        .filter(|it| it.name != NO_USER)
-        .min_by_key(|it| Reverse(load(it)));
-    let client = clients.iter().filter(|client| {
-        user.is_none_or(|user| match client.user.as_ref() == Some(&user.name) {
-            true => load(client) > load(user) / 2,
-            false => load(client) > load(user),
-        })
+    let load = |busy: &BusyReport| measure.pick(busy.bytes, busy.messages);
+    let user = users.iter().min_by_key(|user| Reverse(load(user)));
+    let clients = clients.iter().filter(|client| {
+        user.is_none_or(
+            |user| match client.user.as_deref().unwrap_or(NO_USER) == user.name {
+                // On a site without users, only the name of a client says anything.
+                true => {
+                    load(client) > load(user) / 2 || client.user.is_none() && lists.users.len() == 1
+                }
+                false => load(client) > load(user),
+            },
+        )
     });
-    let leader = client.min_by_key(|it| Reverse(load(it))).or(user);
-    leader.map(|it| it.name.clone())
+    let client = clients.min_by_key(|client| Reverse(load(client)));
+
+    let leader = client.or(user)?;
+    let unknown = if client.is_some() {
+        lists.unattributed
+    } else {
+        lists.unattributed_to_users
+    };
+    let mark = if measure.of(unknown) > load(leader) {
+        " (?)"
+    } else {
+        ""
+    };
+    Some(format!("{}{mark}", leader.name))
+}
+
+/// The share of a slot whose clients are unknown, rounded up.
+pub(crate) fn unattributed(slot: &SlotReport, direction: Direction, measure: Measure) -> String {
+    let unknown = u128::from(measure.of(slot.way(direction).1.unattributed));
+    let all = measure.of(slot.forwarded(direction)).max(1);
+    format!("{}%", (unknown * 100).div_ceil(all.into()))
 }
 
 /// The time since a slot began. Whole hours would not tell the slots of a day apart.

@@ -4,41 +4,30 @@ use std::cmp::Reverse;
 
 use gate::Direction;
 
-use super::{Listing, Row, Scope, Subject, Tone, byte_rate, dated, listed, message_rate, share};
-use crate::tools::shared::report::GroupReport;
+use super::{
+    Listing, Row, Scope, Subject, Tone, bound, byte_rate, dated, listed, message_rate, share,
+};
+use crate::cli::counted;
+use crate::tools::shared::report::{Count, GroupReport};
 use crate::tools::shared::text::{Heading, bytes, count};
 use crate::tools::top::columns::*;
 use crate::tools::top::query::Sort;
 
 pub(crate) fn users<'a>(scope: &Scope<'a>) -> Listing<'a> {
-    let kept = scope
-        .full
-        .by_user
-        .iter()
-        .filter(|it| scope.filter.keeps_user(it));
-    groups(scope, USER, kept)
+    groups(scope, USER, &scope.filter.groups(&scope.full.by_user))
 }
 
 pub(crate) fn clients<'a>(scope: &Scope<'a>) -> Listing<'a> {
-    let kept = scope
-        .full
-        .by_client
-        .iter()
-        .filter(|it| scope.filter.keeps_client(it));
-    groups(scope, CLIENT, kept)
+    groups(scope, CLIENT, &scope.filter.groups(&scope.full.by_client))
 }
 
-fn groups<'a>(
-    scope: &Scope<'a>,
-    heading: Heading,
-    groups: impl Iterator<Item = &'a GroupReport>,
-) -> Listing<'a> {
+fn groups<'a>(scope: &Scope<'a>, heading: Heading, groups: &[&'a GroupReport]) -> Listing<'a> {
     let query = scope.query;
     let sort = match query.sort {
         Sort::Now(measure) if scope.full.now.is_none() => measure.pick(Sort::Bytes, Sort::Messages),
         sort => sort,
     };
-    let mut rows = Vec::from_iter(groups.map(|it| group(scope, heading, it, sort)));
+    let mut rows = Vec::from_iter(groups.iter().map(|it| group(scope, heading, it, sort)));
     rows.sort_by_key(|(order, _)| Reverse(*order));
     let (volume, opposite) = match query.direction {
         Direction::ToBroker => (SENT, RECEIVED),
@@ -54,27 +43,38 @@ fn groups<'a>(
         Sort::Messages => (MESSAGES, "messages".to_owned()),
         Sort::PerSecond => (PER_SECOND, "messages a second".to_owned()),
         Sort::OverLimit => (OVER, "messages over their limit".to_owned()),
+        Sort::Logins => (LOGINS, "logins in the last hour".to_owned()),
+        Sort::Connections => (CONNECTIONS, "open connections".to_owned()),
         Sort::Largest => (LARGEST, "largest message".to_owned()),
         Sort::Share => (SHARE, format!("share of the limit for messages {verb}")),
     };
-    let sums = if matches!(sort, Sort::Now(_)) {
+    let sums = if matches!(sort, Sort::Now(_) | Sort::Logins | Sort::Connections) {
         "; sums:"
     } else {
         ","
     };
+    let mut printed = vec![
+        LARGEST, LIMIT, OVER, MESSAGES, PER_SECOND, SENT, RECEIVED, VHOST, heading, FROM,
+    ];
+    if heading == CLIENT {
+        printed.extend([PROTOCOL, CONNECTIONS, LOGINS]);
+    }
+
     Listing {
         title: format!(
             "{}S by {order}{sums} {}",
             heading.name.to_uppercase(),
             scope.covered(query.span)
         ),
-        printed: vec![
-            LARGEST, LIMIT, OVER, MESSAGES, PER_SECOND, SENT, RECEIVED, VHOST, heading, FROM,
-        ],
+        printed,
+        total: total(scope, groups),
         shown: vec![
             (heading, 0),
             (VHOST, 5),
             (FROM, 9),
+            (PROTOCOL, if heading == CLIENT { 9 } else { 11 }),
+            (CONNECTIONS, if heading == CLIENT { 8 } else { 11 }),
+            (LOGINS, if heading == CLIENT { 7 } else { 11 }),
             (NOW, 2),
             (MESSAGES_NOW, 3),
             (volume, 6),
@@ -90,6 +90,30 @@ fn groups<'a>(
         sorted_by: Some(sorted_by),
         rows: rows.into_iter().map(|(_, row)| row).collect(),
     }
+}
+
+fn total(scope: &Scope<'_>, groups: &[&GroupReport]) -> Option<String> {
+    if scope.filter.is_empty() || groups.is_empty() {
+        return None;
+    }
+
+    let query = scope.query;
+    let counts = groups
+        .iter()
+        .map(|group| *query.span.of(&group.way(query.direction).traffic.latest));
+    let sums = counts.fold(Count::default(), Count::plus);
+    let bound = bound(
+        groups
+            .iter()
+            .any(|group| *query.span.of(&group.is_lower_bound)),
+    );
+    Some(format!(
+        "Total of these rows: {bound}{} {} in {bound}{}, {bound}{} over the limit.",
+        bytes(sums.bytes),
+        query.verb(),
+        counted(sums.messages as usize, "message"),
+        count(sums.refused)
+    ))
 }
 
 /// A row, after the figures by which it is sorted.
@@ -119,6 +143,8 @@ fn group<'a>(
         Sort::Messages => messages,
         Sort::PerSecond => per_second.unwrap_or(0),
         Sort::OverLimit => over_limit,
+        Sort::Logins => group.logins.unwrap_or(0),
+        Sort::Connections => group.connections.unwrap_or(0),
         Sort::Largest => way.largest,
         Sort::Share => percent.unwrap_or(0),
     };
@@ -132,18 +158,29 @@ fn group<'a>(
     } else {
         dated(way.largest, way.largest_age_seconds)
     };
+
+    let marked = |figure: String| format!("{}{figure}", bound(*span.of(&group.is_lower_bound)));
+    let logins = group
+        .logins
+        .map(|logins| format!("{}{}", bound(group.logins_is_lower_bound), count(logins)));
     let cells = [
         (heading, name),
+        (PROTOCOL, group.protocol.clone()),
+        (CONNECTIONS, group.connections.map_or("-".into(), count)),
+        (LOGINS, logins.unwrap_or("-".into())),
         (FROM, group.from.clone()),
-        (LARGEST, largest),
+        (LARGEST, if is_earlier { largest } else { marked(largest) }),
         (LIMIT, (scope.limit)(way.traffic.limit)),
         (SHARE, share(percent)),
         (RULE, way.traffic.rule.clone()),
-        (OVER, count(over_limit)),
-        (MESSAGES, count(messages)),
-        (PER_SECOND, per_second.map_or("-".into(), count)),
-        (SENT, bytes(sent.bytes)),
-        (RECEIVED, bytes(received.bytes)),
+        (OVER, marked(count(over_limit))),
+        (MESSAGES, marked(count(messages))),
+        (
+            PER_SECOND,
+            per_second.map_or("-".into(), |most| marked(count(most))),
+        ),
+        (SENT, marked(bytes(sent.bytes))),
+        (RECEIVED, marked(bytes(received.bytes))),
     ];
     let rates = way.now.into_iter().flat_map(|it| {
         [
@@ -160,7 +197,12 @@ fn group<'a>(
         _ => Tone::of(over_limit),
     };
     let row = match heading {
-        USER => Row::new(&group.name, Subject::User(group), tone, cells),
+        USER => Row::new(
+            (&group.name, group.vhosts.first()),
+            Subject::User(group),
+            tone,
+            cells,
+        ),
         _ => Row::new(
             (&group.name, &group.user, &group.vhosts),
             Subject::Client(group),
@@ -168,18 +210,18 @@ fn group<'a>(
             cells,
         ),
     };
-    (
-        [order, scope.query.measure().pick(own.bytes, own.messages)],
-        row,
-    )
+
+    // Among idle rows, the one that has loaded the broker most comes first.
+    let measure = scope.query.measure();
+    let denied = *span.of(&way.denied.unwrap_or_default());
+    let forwarded = measure
+        .pick(own.bytes, own.messages)
+        .saturating_sub(measure.of(denied));
+    ([order, forwarded], row)
 }
 
 pub(crate) fn addresses<'a>(scope: &Scope<'a>) -> Listing<'a> {
-    let kept = scope
-        .full
-        .by_address
-        .iter()
-        .filter(|it| scope.filter.keeps_address(it));
+    let kept = scope.filter.addresses(&scope.full.by_address).into_iter();
     let rows = kept.map(|it| {
         let cells = [
             (ADDRESS, it.address.clone()),
@@ -212,6 +254,7 @@ pub(crate) fn addresses<'a>(scope: &Scope<'a>) -> Listing<'a> {
             (RULE, 6),
         ],
         sorted_by: Some(LARGEST),
+        total: None,
         rows: rows.collect(),
     }
 }

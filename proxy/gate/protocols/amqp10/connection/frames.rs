@@ -127,7 +127,10 @@ impl Connection {
         let broker = self.sides.broker.layer;
         match (body.descriptor, self.session_of(from, header.channel)) {
             (Descriptor::Open, _) => self.open(from, &body)?,
-            (Descriptor::Begin, _) => self.begin(from, &body, recorder)?,
+            (Descriptor::Begin, _) => {
+                self.negotiation.has_session |= from == Side::Broker;
+                self.begin(from, &body, recorder)?;
+            }
             (descriptor, Some(at))
                 if self.sessions[at].is_refused() && descriptor != Descriptor::Close =>
             {
@@ -187,7 +190,11 @@ impl Connection {
                 }
                 let is_answer = self.sides.of(from).is_closed();
                 if !is_answer {
-                    let why = body.close()?.error.map(|error| error.to_string().into());
+                    let error = body.close()?.error;
+                    if let (Side::Broker, Some(error)) = (from, &error) {
+                        self.note_refused_open(error);
+                    }
+                    let why = error.map(|error| error.to_string().into());
                     self.guard.record_close(from, why);
                 }
             }

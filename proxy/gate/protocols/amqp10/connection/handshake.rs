@@ -1,15 +1,15 @@
 //! Begins a connection: protocol headers, the SASL layer, and open.
 
 use parsers::amqp10::{
-    Channel, Descriptor, Fault, FrameHeader, Malformed, Mechanism, Open, Performative, Protocol,
-    ProtocolHeader, encode, performative, protocol_header,
+    AmqpError, Channel, Descriptor, Fault, FrameHeader, Malformed, Mechanism, Open, Performative,
+    Protocol, ProtocolHeader, encode, performative, protocol_header,
 };
 
 use super::super::Halt;
 use super::super::refuse::close;
 use super::super::unexpected;
 use super::{Connection, Layer};
-use crate::contract::{Ending, LoginRefusal, Reason, Recorder, Side};
+use crate::contract::{Ending, LoginRefusal, Notice, Reason, Recorder, Side};
 use crate::guard::Login;
 use crate::protocols::OnUnknown;
 use crate::quirks::amqp10_brokers::BrokerKind;
@@ -24,6 +24,8 @@ pub(super) struct HandshakeChoices {
     is_opaque: bool,
     /// Whether the client's open names a vhost as `vhost:NAME`, the only form that RabbitMQ reads.
     names_vhost: bool,
+    /// Whether the broker has begun a session, after which its close is no answer to the login.
+    pub(super) has_session: bool,
 }
 
 impl Connection {
@@ -81,6 +83,8 @@ impl Connection {
                 } else if !outcome.is_ok() {
                     // The broker has refused the client. Further frames of the client are dropped.
                     self.sides.client.layer = Layer::Closed;
+                    self.guard
+                        .notify(Notice::LoginRefused(sasl_failure(outcome.code)));
                 }
                 self.sides.broker.layer = if hides { Layer::Opaque } else { Layer::Header };
             }
@@ -144,6 +148,25 @@ impl Connection {
         }
     }
 
+    /// Reports the error in the broker's close if it refuses the login. A broker sends its open even then.
+    #[cold]
+    pub(super) fn note_refused_open(&mut self, error: &AmqpError<'_>) {
+        let is_refusal = match error.condition {
+            _ if self.negotiation.has_session => false,
+            "amqp:connection:redirect" => false,
+            "amqp:unauthorized-access"
+            | "amqp:not-allowed"
+            | "amqp:not-found"
+            | "amqp:invalid-field" => true,
+            // Any other error can also end an idle connection, so it counts only if it has come with the open.
+            _ => !self.guard.has_reported_login(),
+        };
+        if is_refusal {
+            self.guard
+                .notify(Notice::LoginRefused(error.to_string().into()));
+        }
+    }
+
     /// Reads an open: the names of the client, and the largest frame that each side accepts.
     pub(super) fn open(&mut self, from: Side, body: &Performative<'_>) -> Result<(), Halt> {
         let open = body.open()?;
@@ -177,6 +200,15 @@ impl Connection {
         self.apply_limits();
         Ok(())
     }
+}
+
+/// A sasl-code other than `ok`, for the log.
+fn sasl_failure(code: u8) -> Box<str> {
+    let meaning = match code {
+        SASL_AUTH => "authentication failed",
+        _ => "system error",
+    };
+    format!("SASL code {code} ({meaning})").into()
 }
 
 /// The sasl-code for refused credentials (AMQP 1.0 §5.3.3.6).

@@ -134,7 +134,10 @@ impl Link {
         cx: &mut Context<'_>,
         recorder: &mut Recorder<'_>,
     ) {
-        if let Some(delivery) = &self.current {
+        // A request to the transaction coordinator is no message.
+        if let Some(delivery) = &self.current
+            && !self.is_control()
+        {
             delivery.record(last, cx.unfinished(last.from), recorder);
             if let Some(limits) = cx.guard.limits().filter(|_| delivery.is_allowed()) {
                 let direction = self.sender.direction();

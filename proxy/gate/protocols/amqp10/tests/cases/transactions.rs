@@ -259,3 +259,11 @@ fn a_transfer_of_the_broker_is_never_taken_for_a_commit() {
         &written(|out| encode::transfer(out, BROKER, &flags, b"x")),
     );
 }
+
+#[test]
+fn a_request_to_the_coordinator_is_not_counted_as_a_message() {
+    let mut raw = with_coordinator(OnOversize::Reject);
+    raw.passes(Side::Client, &within(b"t", first(0), 10));
+    raw.passes(Side::Client, &discharge(first(1), b't', COMMIT));
+    assert_eq!(raw.gate.meter.messages, [[1, 0, 0], [0; 3]]);
+}

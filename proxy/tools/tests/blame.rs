@@ -1,0 +1,281 @@
+//! The views name the right party, or say that they cannot.
+
+use gate::Direction::{self, ToBroker};
+use serde_json::json;
+
+use crate::names::ConnectionFields;
+use crate::tools::shared::report::GroupReport;
+use crate::tools::test_site::TestSite;
+use crate::tools::top::once::everything;
+use crate::tools::top::screen::tests::{Desk, expect};
+use crate::traffic::tests::fields_of;
+use crate::traffic::{MAX_OF_KIND, ProblemKind};
+
+#[track_caller]
+fn prints(site: &TestSite, filter: &str, parts: &[&str]) {
+    expect(&everything(&site.report(), filter).join("\n"), parts);
+}
+
+fn row<'a>(rows: &'a [GroupReport], name: &str) -> &'a GroupReport {
+    rows.iter().find(|row| row.name == name).expect(name)
+}
+
+fn add_fleet(site: &mut TestSite, user: &str, clients: usize, size: u64) {
+    for number in 0..clients {
+        site.send(user, &format!("device-{number}"), "t", size);
+    }
+}
+
+fn send_and_leave(site: &mut TestSite, user: &str, id: &str, sizes: &[u64]) {
+    site.pass(["", user, id], ToBroker, "t", sizes);
+    site.disconnect(["", user, id]);
+}
+
+#[test]
+fn departed_clients_give_way_first_unless_they_are_heavy() {
+    for fleet_comes_at in [0, 899] {
+        let mut site = TestSite::new("");
+        send_and_leave(&mut site, "backup", "nightly", &[20_000]);
+        for number in 0..900 {
+            if number == fleet_comes_at {
+                add_fleet(&mut site, "sensor", 100, 20);
+            }
+            send_and_leave(&mut site, "script", &number.to_string(), &[5_000]);
+        }
+
+        let report = site.report();
+        assert_eq!(row(&report.by_user, "sensor").from, "100 clients");
+        assert_eq!(row(&report.by_user, "script").from, "at least 411 clients");
+        assert_eq!(row(&report.by_user, "script").logins, Some(900));
+        assert_eq!(
+            row(&report.by_client, "backup nightly").connections,
+            Some(0)
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn sorting_finds_a_reconnect_loop_without_messages_beside_a_full_table() {
+    let mut site = TestSite::new("");
+    add_fleet(&mut site, "sensor", 520, 100);
+    for _ in 0..40 {
+        send_and_leave(&mut site, "app", "loop", &[]);
+    }
+
+    let mut desk = Desk::new(site.report());
+    desk.expect("5i", &["LOGINS▾", "> app loop"]);
+    desk.expect("\n", &["mqtt, 0 connections, 40 logins in the last hour"]);
+    prints(
+        &site,
+        "loop",
+        &["LOGINS FIGURES 0 none", "mqtt 0 40 at least"],
+    );
+    desk.expect("3e", &["CONNS▾", "> sensor", " 520 "]);
+
+    for _ in 0..4 {
+        site.skip(1_200).await;
+    }
+    prints(&site, "loop", &["Nothing matches"]);
+}
+
+#[test]
+fn anonymous_clients_lead_a_slot_together() {
+    let mut site = TestSite::new("");
+    add_fleet(&mut site, "", 50, 10_000);
+    site.send("named", "c", "t", 100_000);
+    prints(&site, "", &["51 0 (no user) (no user)"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slot_names_a_newcomer_without_a_row() {
+    for (direction, messages, others) in [
+        (ToBroker, 1, 0),
+        (Direction::ToClient, 400, 0),
+        (ToBroker, 400, 100),
+    ] {
+        let mut site = TestSite::new("");
+        for name in (0..520).map(|number| format!("old-{number}")) {
+            site.send(&name, &name, "t", 50_000_000);
+        }
+        site.skip(60).await;
+        add_fleet(&mut site, "small", others, 1_000);
+        site.pass(["", "old-519", "old-519"], direction, "t", &[1_000]);
+        for _ in 0..messages {
+            site.pass(["", "new", "new"], direction, "t", &[400_000 / messages]);
+        }
+        site.skip(60).await;
+
+        let timeline = site.report().timeline.unwrap();
+        let (_, lists) = timeline.hour[1].way(direction);
+        for busiest in [&lists.users[0], &lists.clients[0]] {
+            assert_eq!((&*busiest.name, busiest.bytes), ("new", 400_000));
+        }
+        assert_eq!(lists.unattributed.bytes > 0, others > 0);
+    }
+}
+
+#[test]
+fn a_slot_shows_the_share_that_it_cannot_attribute() {
+    let mut site = TestSite::new("");
+    add_fleet(&mut site, "", 600, 100);
+    prints(
+        &site,
+        "",
+        &["MOST MESSAGES UNATTRIBUTED", "device-0 (?)", "! 0%"],
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_forwarded_messages_make_a_sender_busy() {
+    let mut site = TestSite::new("--max-message-size 1Mi");
+    site.send("refused", "refused", "t", 5_000_000);
+    site.send("honest", "honest", "t", 900 << 10);
+    Desk::new(site.report()).expect(
+        "",
+        &[
+            "All sent 900Ki/s",
+            "peak 900Ki/s",
+            "by honest",
+            "OVER honest",
+        ],
+    );
+
+    for _ in 0..12 {
+        site.skip(1).await;
+    }
+    Desk::new(site.report()).expect("3", &["> honest"]);
+}
+
+#[test]
+fn only_real_refusals_are_denied() {
+    let mut site = TestSite::new("--max-message-size 1Ki\n--dry-run");
+    site.pass(["", "u", "c"], ToBroker, "t", &[2_000; 4]);
+    site.node.reload("--max-message-size 1Ki");
+    site.send("u", "c", "t", 3_000);
+
+    let report = json!(site.report());
+    assert_eq!(report["sent"]["hour"]["refused"], 5);
+    for path in [
+        "/denied/sent/hour",
+        "/by_user/0/sent/denied/hour",
+        "/by_client/0/sent/denied/day",
+    ] {
+        assert_eq!(
+            report.pointer(path),
+            Some(&json!({"messages": 1, "bytes": 3_000}))
+        );
+    }
+}
+
+#[test]
+fn a_filter_shows_only_the_figures_of_its_vhost() {
+    let mut site = TestSite::new("--limit vhost:shop=8Ki\n--limit vhost:media=60Ki");
+    site.pass(["shop", "app", ""], ToBroker, "events", &[1 << 10]);
+    site.pass(["media", "app", ""], ToBroker, "events", &[50 << 10]);
+
+    for filter in ["shop", "vhost:shop", "user:app,vhost:sh*"] {
+        prints(
+            &site,
+            filter,
+            &[
+                "FROM 1Ki 8Ki 0 1 1 1Ki 0 shop app",
+                "1Ki 8Ki 0 shop events",
+                "Total of these rows: 1Ki sent in 1 message",
+                "!50Ki",
+                "!60Ki",
+            ],
+        );
+    }
+    Desk::new(site.report()).expect("/shop\n", &["Total of these rows: 1Ki", "!near its limit"]);
+    prints(&site, "app", &["51Ki 0 media, shop app"]);
+
+    for vhost in ["shop", "media"] {
+        site.pass([vhost, "app", ""], ToBroker, "events", &[1 << 20]);
+    }
+    let mut desk = Desk::new(site.report());
+    desk.expect("", &["app 2 refused"]);
+    desk.expect("/shop\n", &["app 1 refused", "!media"]);
+}
+
+#[test]
+fn another_default_refuses_at_least_the_messages_that_it_names() {
+    let mut site = TestSite::new("--limit user:other=1Mi");
+    site.send("large", "large", "t", 900_000);
+    add_fleet(&mut site, "sensor", 520, 100);
+    site.node
+        .reload("--limit user:other=1Mi\n--max-message-size 64Ki");
+    prints(
+        &site,
+        "",
+        &["512Ki at least 1 at least 1 large (1)", "at most 521"],
+    );
+}
+
+#[test]
+fn only_a_client_that_is_told_its_limit_may_withhold() {
+    let mut site = TestSite::new("--max-message-size 1Ki\n--no-advertise-to user:exempt");
+    site.send("told", "c", "t", 300);
+    site.send("exempt", "c", "t", 200);
+    site.advertised = None;
+    site.send("mqtt-3", "c", "t", 100);
+
+    let report = site.report();
+    for rows in [report.by_user, report.by_client] {
+        assert_eq!(
+            Vec::from_iter(rows.iter().map(|row| row.may_withhold)),
+            [true, false, false]
+        );
+    }
+}
+
+#[test]
+fn a_flood_of_refused_logins_displaces_no_problem_and_blames_no_user() {
+    let mut site = TestSite::new("");
+    site.send("u99", "c", "t", 100);
+    site.add_problem(ProblemKind::Tls, "other", "why");
+    for name in (0..100).map(|number| format!("u{number}")) {
+        let fields = ConnectionFields {
+            is_accepted: false,
+            ..fields_of(&name)
+        };
+        site.node
+            .0
+            .services
+            .traffic()
+            .problems()
+            .add_refused_login(&fields, "no");
+    }
+
+    assert_eq!(site.report().problems.len(), MAX_OF_KIND + 1);
+    assert!(site.report().by_user[0].problems.is_empty());
+    prints(
+        &site,
+        "",
+        &["TLS failed", "broker refused login 10.0.0.1 as u99: no"],
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_block_is_in_the_first_line_until_its_last_connection_is_free() {
+    let site = TestSite::new("");
+    let problems = site.node.0.services.traffic().problems();
+    let texts = Vec::from_iter((0..40).map(|number| {
+        problems
+            .add_blocked(&format!("disk\x1b{}", number / 2))
+            .text
+    }));
+    assert_eq!(site.report().problems.len(), MAX_OF_KIND);
+
+    texts[1..]
+        .iter()
+        .for_each(|text| problems.remove_blocked(text));
+    site.skip(7_200).await;
+    assert!(
+        Desk::new(site.report())
+            .press("")
+            .starts_with("broker blocks publishers: disk\u{FFFD}0 ")
+    );
+
+    problems.remove_blocked(&texts[0]);
+    Desk::new(site.report()).expect("", &["broker answers", "!blocks"]);
+}
