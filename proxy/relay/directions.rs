@@ -16,6 +16,7 @@ use gate::internal::RelayGate;
 use gate::{Histogram, Meter, PerSide, Reason, Side};
 use tokio::time::Instant;
 
+use super::closing::Closing;
 use super::forwarder::{Awaited, Forwarder, Pacer, Round, Sockets, Source};
 use super::watch::DirectionSnapshot;
 use crate::memory::{Budget, BufferSizes, Memory};
@@ -120,6 +121,24 @@ impl<S: Socket> Directions<S> {
         forwarder.shut(cx, sockets.receiver)
     }
 
+    /// Resets the client's connection, and leaves that to the broker open.
+    pub(super) fn reset_client(&mut self, cx: &mut Context<'_>) {
+        // A client that reads finds the usual end of the stream first.
+        self.shut(cx, Side::Client);
+        self.set(Side::Client, SocketOption::Abort);
+        self.set(Side::Client, SocketOption::Disconnect);
+        self.forwarders.client.source().abandon();
+    }
+
+    /// The bytes in the broker's socket that a close would put at risk. The kernel would keep sending them, but the
+    /// broker's next write would reset the connection.
+    pub(super) fn unsent_to_broker(&self, closing: &Closing) -> u64 {
+        match &self.sockets.broker {
+            Some(broker) if !closing.is_exhausted(Side::Broker) => broker.status().unsent,
+            _ => 0,
+        }
+    }
+
     /// Sets an option of a side's socket, if it has one.
     pub(super) fn set(&self, side: Side, option: SocketOption) {
         if let Some(socket) = self.socket(side) {
@@ -140,25 +159,16 @@ impl<S: Socket> Directions<S> {
 
     /// Lets the buffers follow the sizes of the messages that this turn has finished.
     #[inline]
-    pub(super) fn record_messages(&mut self, meter: &Meter, may_widen: impl Fn(Side) -> bool) {
+    pub(super) fn record_messages(&mut self, meter: &Meter) {
         let counts = meter.sizes.iter().zip(&meter.messages);
         for (from, (sizes, verdicts)) in SIDES.into_iter().zip(counts) {
             // A message over its limit is counted at its head, so no receiver has taken it.
             if sizes.sum > BufferSizes::MIN_READ as u64
                 && let [_allowed, 0, 0] = verdicts
                 && let Some(size) = largest(sizes).filter(|size| *size > BufferSizes::MIN_READ)
-                && may_widen(from)
             {
                 self.of(from).source().message_forwarded(size);
             }
-        }
-    }
-
-    /// See [`BufferSizes::give_head_start`].
-    pub(super) fn give_head_start(&mut self, memory: &Memory) {
-        if let (Some(client), Some(broker)) = (&self.sockets.client, &self.sockets.broker) {
-            let sizes = self.forwarders.client.source().sizes();
-            sizes.give_head_start(client, broker, memory);
         }
     }
 
@@ -240,11 +250,11 @@ impl<S: Socket> Directions<S> {
         let sender = sockets.sender?;
         let receiver = sockets.receiver?;
         if forwarder.awaits() == Awaited::Input {
-            forwarder.source().sizes().repay(sender, receiver);
+            forwarder.source().sizing(sender, receiver).repay();
             return None;
         }
         if forwarder.awaits() == Awaited::Sink {
-            forwarder.source().sizes().relieve_overflow(sender, budget);
+            forwarder.source().sizing(sender, receiver).stalled(budget);
         }
         // A client that times out on a closed window sends no reset by itself.
         if forwarder.awaits() == Awaited::RateAndMemory {

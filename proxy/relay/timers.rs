@@ -26,6 +26,10 @@ pub(super) enum Deadline {
     Watch,
     /// The last bytes in the broker's socket are looked at, while the connection ends.
     Unsent,
+    /// The client of an ending connection is looked at, and perhaps reset.
+    Dismissal,
+    /// The sockets are looked at, because the client's next login waits.
+    Takeover,
     /// `--linger` has passed, and the sockets are closed.
     Linger,
     /// The shutdown has no more time, and the sockets are closed.
@@ -113,7 +117,7 @@ impl Timers {
     }
 }
 
-const ALL: [Deadline; 10] = [
+const ALL: [Deadline; 12] = [
     Deadline::DrainReached,
     Deadline::Gate,
     Deadline::Quota,
@@ -121,6 +125,8 @@ const ALL: [Deadline; 10] = [
     Deadline::Rest,
     Deadline::Watch,
     Deadline::Unsent,
+    Deadline::Dismissal,
+    Deadline::Takeover,
     Deadline::Linger,
     Deadline::DrainTimedOut,
     Deadline::Trace,

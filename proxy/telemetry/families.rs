@@ -45,6 +45,8 @@ declare_metrics! {
     forwarded: IntCounterVec = "sizegate_forwarded_bytes_total" ["direction"];
     /// Bytes that were received and not forwarded, because their connection ended.
     lost: IntCounterVec = "sizegate_lost_bytes_total" ["direction"];
+    /// MQTT logins that stopped waiting for their client's old connection, which may then have lost messages.
+    reconnect_timeouts: IntCounter = "sizegate_reconnect_wait_timeouts_total";
     /// Near the container's memory limit: 1 if buffers stop growing, 2 if new clients are closed, 3 if stalled connections are closed. Else 0.
     pressure: IntGauge = "sizegate_memory_pressure";
     /// The clients that fit into the container's memory limit: the connected ones and further idle ones. 0 without a limit.
@@ -75,6 +77,8 @@ declare_metrics! {
     limits_usable: IntGauge = "sizegate_limits_last_reload_successful";
     /// 0 while a TLS file is unusable, else 1.
     certificates_usable: IntGauge = "sizegate_certificate_last_reload_successful";
+    /// 0 while the state of --state-dir cannot be loaded or saved, else 1.
+    state_usable: IntGauge = "sizegate_state_usable";
     /// Deprecated: always 0.
     held: IntGauge = "sizegate_held_bytes";
     /// Messages that a rate delayed, and clients that a connection limit held.

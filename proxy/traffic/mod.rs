@@ -24,6 +24,7 @@ mod client_counters;
 mod clients;
 mod compat;
 mod departed;
+mod earlier;
 mod figures;
 mod histogram;
 mod history;
@@ -51,7 +52,7 @@ mod weight;
 use std::cell::LazyCell;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, SystemTime};
 
 use gate::policy::{AddressSyntax, Policy};
@@ -65,6 +66,7 @@ pub(crate) use classes::{
 };
 pub use clients::ClientSums;
 pub(crate) use clients::{ClientRow, MOST_CLIENTS};
+pub(crate) use earlier::{EarlierStarts, EarlierTables};
 pub(crate) use figures::{ByDirection, BySpan, Figures, Load, Loads, Tally};
 pub(crate) use histogram::SizeHistogram;
 pub use history::Sums;
@@ -126,6 +128,7 @@ pub struct Traffic {
     second: AtomicU64,
     second_began: Mutex<Instant>,
     reloads: AtomicU32,
+    earlier: OnceLock<earlier::Earlier>,
 }
 
 /// What only a running sizegate knows about all clients.
@@ -223,6 +226,7 @@ impl Traffic {
             second: AtomicU64::new(1),
             second_began: Mutex::new(now),
             reloads: AtomicU32::new(0),
+            earlier: OnceLock::new(),
         }
     }
 
@@ -420,7 +424,7 @@ impl Traffic {
 
     /// The listed clients with their largest sizes and their busiest seconds.
     pub(crate) fn clients_with_largest(&self) -> Vec<ClientRow> {
-        let mut rows = self.clients.latest();
+        let mut rows = self.with_earlier_clients(self.clients.latest());
         let logins = lock(&self.logins);
         for row in &mut rows {
             row.recent.logins = logins.of_client(&row.sums.client, row.sums.peer);
@@ -430,7 +434,8 @@ impl Traffic {
 
     /// The listed users, in no order.
     pub(crate) fn users(&self) -> Vec<UserSums> {
-        let mut rows = lock(&self.users).latest();
+        let listed = lock(&self.users).latest();
+        let mut rows = self.with_earlier_users(listed);
         let logins = lock(&self.logins);
         for row in &mut rows {
             row.recent.logins = logins.of_user(&row.name);

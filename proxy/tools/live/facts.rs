@@ -81,6 +81,7 @@ impl Facts {
             timeline: Some(traffic.timeline(self.services.metrics.sums())),
             live: Some(traffic.live_figures()),
             uptime: traffic.uptime(),
+            earlier_starts: traffic.earlier_starts(),
             covered: traffic.covered(),
             is_broker_reachable: self.services.metrics.is_upstream_up(),
             is_dry_run: policy.mode() == Mode::DryRun,

@@ -277,7 +277,8 @@ impl Rows<'_> {
 
     /// Whether a limit is advertised to the client of these messages. AMQP 0-9-1 and MQTT 3 cannot do that.
     fn is_told(&self, peaks: &Peaks, logins: Option<LoginFigures>) -> bool {
-        logins.is_none_or(|figures| figures.can_be_told)
+        let is_snapshot = self.0.observed.live.is_none();
+        logins.map_or(is_snapshot, |figures| figures.can_be_told)
             && peaks.sightings().any(|Sighting { note, .. }| {
                 note.syntax != AddressSyntax::Name
                     && !is_unadvertised(self.0.policy, &note.identity(), note.syntax)

@@ -5,6 +5,7 @@ mod cases;
 mod crowded_sites;
 mod mixed_sites;
 mod random_sites;
+mod restarts;
 
 use std::collections::HashMap;
 use std::sync::Arc;

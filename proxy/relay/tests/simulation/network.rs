@@ -27,16 +27,13 @@ pub(super) struct SimEnd {
     pub(super) unread: VecDeque<u8>,
     /// The most unread bytes.
     pub(super) window: usize,
-    /// The bytes that the sender has been promised. By default, that is the whole `window`.
-    pub(super) announced: Option<usize>,
-    /// It is only recorded, and limits no sender.
-    pub(super) window_clamp: u32,
     pub(super) max_unsent: usize,
     /// The bytes that wake a reader.
     pub(super) low_mark: usize,
     pub(super) has_keepalive: bool,
     pub(super) written: u64,
     pub(super) arrived: u64,
+    pub(super) last_arrival: Option<Instant>,
     /// The calls that have changed the socket.
     pub(super) calls: u64,
     /// The bytes that were taken without a copy: into a pipe, and to be dropped.
@@ -53,7 +50,7 @@ pub(super) struct SimEnd {
     pub(super) is_closed: bool,
     /// Whether closing resets the connection.
     pub(super) aborts: bool,
-    sends_reset: bool,
+    pub(super) sends_reset: bool,
     pub(super) round_trip: Duration,
     pub(super) vanished: Option<Instant>,
     /// Whether a vanished end answers each segment with a reset.
@@ -199,6 +196,9 @@ impl SimEnd {
             other.unread.extend(&self.unsent.make_contiguous()[..len]);
             self.unsent.drain(..len);
             other.arrived += len as u64;
+            if len > 0 {
+                other.last_arrival = Some(now);
+            }
             if self.is_shut && self.unsent.is_empty() {
                 other.fin.get_or_insert(now);
             }

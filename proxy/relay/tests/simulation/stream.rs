@@ -161,8 +161,12 @@ impl Socket for TestStream {
             .as_ref()
             .map_or_else(TcpStatus::default, |socket| TcpStatus {
                 round_trip: socket.with(|it| it.round_trip),
-                window_bound: socket.with(|it| it.announced.unwrap_or(it.window) as u32),
                 acknowledged: socket.acknowledged(),
+                received: socket.with(|it| it.arrived),
+                since_data: socket
+                    .with(|it| it.last_arrival)
+                    .map(|time| time.elapsed())
+                    .unwrap_or_default(),
                 unsent: socket.with(|it| it.unsent.len() as u64),
                 ..TcpStatus::default()
             })
@@ -172,8 +176,9 @@ impl Socket for TestStream {
         self.socket.as_ref().map(SimSocket::room_at_the_peer)
     }
 
-    fn window_clamp(&self) -> Option<u32> {
-        Some(self.socket.as_ref()?.with(|it| it.window_clamp))
+    fn unread(&self) -> u64 {
+        let socket = self.socket.as_ref();
+        socket.map_or(0, |socket| socket.with(|it| it.unread.len() as u64))
     }
 
     fn memory(&self) -> usize {
@@ -193,12 +198,9 @@ impl Socket for TestStream {
         socket.with(|end| {
             match option {
                 SocketOption::ReceiveSize(size) => {
-                    let announced = end.announced.unwrap_or(end.window);
-                    assert!(size >= announced, "a window is taken back");
+                    assert!(size >= end.window, "a window is taken back");
                     end.window = size;
-                    end.window_clamp = size as u32;
                 }
-                SocketOption::WindowClamp(bytes) => end.window_clamp = bytes,
                 // A simulated sender always knows the window, and no segment is dropped.
                 SocketOption::AnnounceWindow | SocketOption::ResendSteadily => {}
                 SocketOption::MaxUnsent(bytes) => end.max_unsent = bytes.min(SEND_BUFFER),
@@ -208,7 +210,8 @@ impl Socket for TestStream {
                 }
                 SocketOption::KeepAlive => end.has_keepalive = true,
                 SocketOption::Probe => (end.has_keepalive, end.probes) = (true, true),
-                SocketOption::Abort | SocketOption::Disconnect => end.aborts = true,
+                SocketOption::Abort => end.aborts = true,
+                SocketOption::Disconnect => end.sends_reset = true,
             }
             end.wake();
         });
