@@ -27,6 +27,7 @@ pub(super) struct Directions<S: Socket> {
     /// The broker has none until the gate forwards the client's first bytes. After a reset, neither has one.
     sockets: PerSide<Option<S>>,
     forwarders: PerSide<Forwarder<S>>,
+    has_published: bool,
 }
 
 impl<S: Socket> Directions<S> {
@@ -40,6 +41,7 @@ impl<S: Socket> Directions<S> {
                 client: Forwarder::new(Side::Client, sources.client),
                 broker: Forwarder::new(Side::Broker, sources.broker),
             },
+            has_published: false,
         }
     }
 
@@ -121,13 +123,23 @@ impl<S: Socket> Directions<S> {
         forwarder.shut(cx, sockets.receiver)
     }
 
-    /// Resets the client's connection, and leaves that to the broker open.
-    pub(super) fn reset_client(&mut self, cx: &mut Context<'_>) {
-        // A client that reads finds the usual end of the stream first.
-        self.shut(cx, Side::Client);
-        self.set(Side::Client, SocketOption::Abort);
-        self.set(Side::Client, SocketOption::Disconnect);
-        self.forwarders.client.source().abandon();
+    /// Resets the connection to one side, and leaves the other open.
+    pub(super) fn reset_side(&mut self, cx: &mut Context<'_>, side: Side) {
+        // A peer that reads finds the usual end of the stream first.
+        self.shut(cx, side);
+        self.set(side, SocketOption::Abort);
+        self.set(side, SocketOption::Disconnect);
+        self.of(side).source().abandon();
+    }
+
+    /// Whether the broker's host has all bytes that were forwarded to it.
+    pub(super) fn has_reached_broker(&self, closing: &Closing) -> bool {
+        !self.forwarders.client.has_output() && self.unsent_to_broker(closing) == 0
+    }
+
+    /// Whether the client has ever sent a message.
+    pub(super) fn has_published(&self) -> bool {
+        self.has_published
     }
 
     /// The bytes in the broker's socket that a close would put at risk. The kernel would keep sending them, but the
@@ -160,6 +172,9 @@ impl<S: Socket> Directions<S> {
     /// Lets the buffers follow the sizes of the messages that this turn has finished.
     #[inline]
     pub(super) fn record_messages(&mut self, meter: &Meter) {
+        let [[allowed, _denied, would_deny], _] = meter.messages;
+        self.has_published |= allowed > 0 || would_deny > 0;
+
         let counts = meter.sizes.iter().zip(&meter.messages);
         for (from, (sizes, verdicts)) in SIDES.into_iter().zip(counts) {
             // A message over its limit is counted at its head, so no receiver has taken it.

@@ -24,6 +24,8 @@ pub(super) struct Linger {
     /// The bytes of messages that were forwarded after the broker's close. Only a reset shows that they are lost.
     in_doubt: Option<u64>,
     dismissal: Dismissal,
+    /// When a broker that is no longer read is reset.
+    broker_reset: Option<Instant>,
 }
 
 /// The state of the client's stream at the end of a turn.
@@ -40,6 +42,7 @@ impl Linger {
             last_unsent: 0,
             last_turn: None,
             in_doubt: None,
+            broker_reset: None,
             dismissal: Dismissal::new(now),
         })
     }
@@ -54,6 +57,7 @@ impl Linger {
         now: Instant,
     ) {
         self.check_unsent(parts, now);
+        self.check_stopped_broker(cx, parts, now);
         if parts.closing.has_not_begun() || parts.closing.has_left(Side::Client) {
             return;
         }
@@ -86,6 +90,32 @@ impl Linger {
         if unsent > 0 {
             parts.timers.set(Deadline::Unsent, Some(now + UNSENT_WAIT));
         }
+    }
+
+    /// A broker that is no longer read cannot complete its close, and keeps the client's exclusive queues meanwhile.
+    /// That is worth `--linger` only if a reset could destroy messages or acknowledgements.
+    fn check_stopped_broker<S: Socket>(
+        &mut self,
+        cx: &mut Context<'_>,
+        parts: &mut ConnectionParts<'_, S>,
+        now: Instant,
+    ) {
+        if parts.closing.discards(Side::Broker)
+            || parts.directions.has_published()
+            || parts.gate.drop_facts().is_acknowledging
+            || !parts.directions.has_reached_broker(parts.closing)
+        {
+            return;
+        }
+
+        // A later look leaves the broker a moment for the client's other frames.
+        let due = *self.broker_reset.get_or_insert(now + UNSENT_WAIT);
+        if now < due {
+            return parts.timers.set_at_latest(Deadline::Unsent, due);
+        }
+        parts.directions.reset_side(cx, Side::Broker);
+        parts.handle(ClosingEvent::PeerDisconnected(Side::Broker, Reason::Reset));
+        cx.waker().wake_by_ref();
     }
 
     /// Records what the client has sent in this turn, and returns whether it has sent anything.
@@ -170,7 +200,7 @@ impl Linger {
             DismissalStep::LookAt(time) => parts.timers.set_at_latest(Deadline::Dismissal, time),
             DismissalStep::Reset => {
                 parts.directions.of(Side::Broker).lose(socket.unsent);
-                parts.directions.reset_client(cx);
+                parts.directions.reset_side(cx, Side::Client);
                 parts.handle(ClosingEvent::ClientDismissed);
                 cx.waker().wake_by_ref();
             }

@@ -197,6 +197,10 @@ impl<S: Socket> Pump<S> {
         let [mut lost, lost_received] = self.directions.both().map(Forwarder::lost);
         lost += self.directions.unsent_to_broker(&self.closing);
         let mut is_whole = self.closing.is_whole() || self.gate.info().phase == Phase::Unidentified;
+        // A broker that is no longer read cannot answer its close.
+        is_whole |= !self.closing.discards(Side::Broker)
+            && self.directions.has_reached_broker(&self.closing);
+
         let ending = self.closing.ending();
         if let Some(pacer) = self.directions.pacer() {
             is_whole &= lost == 0 || !pacer.is_behind();

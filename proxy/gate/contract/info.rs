@@ -66,8 +66,12 @@ impl GateInfo<'_> {
 pub struct DropFacts {
     /// Whether the gate has handed out its last bytes for the client, although it may still await the broker's close.
     pub has_finished_output: bool,
-    /// Whether the broker awaits an acknowledgement for each delivery, and so takes the dropped ones back.
-    pub are_deliveries_kept: bool,
+    /// Whether the client acknowledges deliveries.
+    pub is_acknowledging: bool,
+    /// A number that changes with each delivery that the broker does not take back; none if any delivery may be one.
+    pub settled_deliveries: Option<u16>,
+    /// Whether the client has selected confirms, so that it takes no dropped message for a success.
+    pub awaits_confirms: bool,
     /// The size of the client's largest lost message, if a limit might have refused it; otherwise 0.
     pub largest_oversized: u64,
 }

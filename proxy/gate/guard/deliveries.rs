@@ -1,29 +1,51 @@
-//! Whether the broker keeps the messages that it delivers on a connection until they are acknowledged.
+//! Which of a connection's deliveries the broker keeps until they are acknowledged, and which it forgets.
 //!
-//! If it keeps them all, dropping them at the end of the connection costs no message. The relay then reads on to the
-//! broker's close, behind which the jobs of a worker return.
+//! Dropping a job at the end of the connection costs no message. The relay then reads on to the broker's close, behind
+//! which the jobs of a worker return.
 
-/// The kinds of deliveries on one connection. MQTT records none, because each of its subscriptions can get QoS 0.
+use crate::contract::DropFacts;
+
+/// The kinds of deliveries on one connection.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct DeliveryKinds {
-    has_jobs: bool,
-    has_settled: bool,
+    is_acknowledging: bool,
+    /// Whether `settled` counts all deliveries that a drop would lose.
+    is_counting: bool,
+    settled: u16,
 }
 
 impl DeliveryKinds {
+    /// Records that the client acknowledges deliveries.
+    #[inline]
+    pub(crate) fn acknowledges(&mut self) {
+        self.is_acknowledging = true;
+    }
+
+    /// From now on, only the deliveries of [`DeliveryKinds::add_settled`] can be lost.
+    #[inline]
+    pub(crate) fn begin_counting(&mut self) {
+        self.is_counting = true;
+    }
+
     /// Records deliveries that await an acknowledgement.
     #[inline]
     pub(crate) fn add_jobs(&mut self) {
-        self.has_jobs = true;
+        self.acknowledges();
+        self.begin_counting();
     }
 
-    /// Records deliveries that the broker forgets when it sends them.
+    /// Records a delivery that the broker forgets when it sends it.
     #[inline]
     pub(crate) fn add_settled(&mut self) {
-        self.has_settled = true;
+        self.settled = self.settled.wrapping_add(1);
     }
 
-    pub(crate) fn are_kept(self) -> bool {
-        self.has_jobs && !self.has_settled
+    /// Their part of the facts.
+    pub(crate) fn facts(self) -> DropFacts {
+        DropFacts {
+            is_acknowledging: self.is_acknowledging,
+            settled_deliveries: self.is_counting.then_some(self.settled),
+            ..DropFacts::default()
+        }
     }
 }

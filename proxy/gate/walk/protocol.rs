@@ -51,6 +51,10 @@ pub(crate) trait EndHandler {
         false
     }
 
+    fn awaits_confirms(&self) -> bool {
+        false
+    }
+
     fn may_be_closed_for_size(&self) -> bool {
         false
     }

@@ -138,9 +138,12 @@ impl<P: FrameHandler> RelayGate for P {
         let largest = from_client.map_or(0, |leftovers| leftovers.largest_message());
         let is_allowed = |limits: &Limits| limits.allow_anywhere(Direction::ToBroker, largest);
 
+        let deliveries = guard.deliveries.facts();
         DropFacts {
             has_finished_output: drops_deliveries && !self.has_frames_for(Side::Client),
-            are_deliveries_kept: guard.deliveries.are_kept() && !guard.is_unread(),
+            is_acknowledging: deliveries.is_acknowledging || guard.is_unread(),
+            settled_deliveries: deliveries.settled_deliveries.filter(|_| !guard.is_unread()),
+            awaits_confirms: self.awaits_confirms(),
             largest_oversized: match guard.limits().is_some_and(is_allowed) {
                 true => 0,
                 false => largest,

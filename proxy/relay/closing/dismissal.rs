@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use gate::internal::DropFacts;
 use tokio::time::Instant;
 
 use crate::transport::TcpStatus;
@@ -39,12 +40,21 @@ pub(in crate::relay) enum EndCause {
     /// The broker's host has reset the connection, perhaps because of bytes that followed the broker's close.
     BrokerReset,
     /// sizegate sends a reason, which the client should read.
-    Refusal {
-        /// See [`DropFacts`](gate::internal::DropFacts).
-        largest_oversized: u64,
-    },
+    Refusal,
+    /// A refusal of a client that may read only much later, and then learns what it has lost.
+    RefusalOfLateReader,
     /// Any other end, such as a drain or an unreachable broker.
     Other,
+}
+
+impl EndCause {
+    pub(super) fn refusal(facts: DropFacts) -> Self {
+        // The sender of several large messages may read only after the last one, as may that of a batch with confirms.
+        match facts.largest_oversized >= MIN_UPLOAD || facts.awaits_confirms {
+            true => Self::RefusalOfLateReader,
+            false => Self::Refusal,
+        }
+    }
 }
 
 /// How far the last output for the client has come.
@@ -130,13 +140,10 @@ impl Dismissal {
         match cause {
             // Directly, that message would have caused the reset too.
             EndCause::BrokerClosed | EndCause::BrokerReset => Some(losses.first),
-            // The sender of several large messages may read only after the last one.
-            EndCause::Refusal {
-                largest_oversized: MIN_UPLOAD..,
-            } => None,
+            EndCause::RefusalOfLateReader => None,
             // The first messages may have left with the refused one. A library that reads after each write finds
             // the reason only with a later message, which therefore must not fail.
-            EndCause::Refusal { .. } => Some(grace_end.max(losses.repeated? + READ_TIME)),
+            EndCause::Refusal => Some(grace_end.max(losses.repeated? + READ_TIME)),
             EndCause::Other => Some(grace_end),
         }
     }
@@ -144,7 +151,7 @@ impl Dismissal {
     /// Whether the client keeps losing messages while its last output does not move, usually because it never reads.
     fn is_stuck(&self, cause: EndCause, socket: TcpStatus) -> bool {
         // The reason may still wait for the broker's earlier acknowledgements, or for TCP to resend it.
-        if matches!(cause, EndCause::Refusal { .. }) && socket.unsent == 0 {
+        if cause == EndCause::Refusal && socket.unsent == 0 {
             return false;
         }
         self.losses.is_some_and(|losses| {

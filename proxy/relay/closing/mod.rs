@@ -28,6 +28,8 @@ pub(super) struct Closing {
     is_draining: bool,
     /// The client's bytes that were discarded after its stream had ended.
     discarded: u64,
+    /// The gate's count of settled deliveries at the first [`ClosingEvent::DeliveriesLost`].
+    settled_deliveries: Option<u16>,
 }
 
 /// The stage of a connection. It only moves to the right.
@@ -294,9 +296,7 @@ impl Closing {
                     false => EndCause::BrokerClosed,
                 }
             }
-            Reason::Oversize | Reason::Malformed => EndCause::Refusal {
-                largest_oversized: gate.drop_facts().largest_oversized,
-            },
+            Reason::Oversize | Reason::Malformed => EndCause::refusal(gate.drop_facts()),
             _ => EndCause::Other,
         }
     }
@@ -370,9 +370,13 @@ impl Closing {
     /// A broker that does not read misses the end, and would deliver its whole queue. A full socket stops it too, and
     /// unlike a reset, that leaves it `--linger` to read the client's last bytes.
     fn deliveries_lost(&mut self, gate: &dyn RelayGate) {
-        if gate.drop_facts().are_deliveries_kept {
+        // Dropped jobs return to their queue, and do so sooner if the broker can complete its close.
+        if let Some(settled) = gate.drop_facts().settled_deliveries
+            && settled == *self.settled_deliveries.get_or_insert(settled)
+        {
             return;
         }
+
         // The pump may not have reported the gate's decision yet.
         if let Some(ending) = gate.ending() {
             self.gate_ends(ending, gate);

@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::time::Instant;
 
-use parsers::amqp091::{Channel, FrameHeader, Version, encode};
+use parsers::amqp091::{Channel, FrameHeader, FrameType, Version, encode, frame_header};
 
 use super::Halt;
 use super::channel::ConfirmWait;
 use super::channels::Channels;
-use super::leftovers::RefusedContents;
+use super::leftovers::{NoAckChannels, RefusedContents};
 use super::stopping::HeldClose;
 use super::streak::Streak;
 use super::temporary::TemporaryQueues;
@@ -21,7 +21,7 @@ use crate::guard::{Grammar, Guard, JobSupply};
 use crate::policy::{AddressSyntax, OnOversize};
 use crate::protocols::Opening;
 use crate::timer::{Timer, earliest};
-use crate::walk::{Decision, FrameHandler, Leftover, Stream};
+use crate::walk::{Decision, FrameHandler, Leftover, Stream, arrived};
 
 /// The gate of one AMQP 0-9-1 connection.
 #[derive(Debug)]
@@ -56,6 +56,9 @@ pub(super) struct Connection {
     pub(super) close: Close,
     /// Whether the client's open had to wait for a place.
     pub(super) was_held: bool,
+    /// Whether a channel had confirms when the connection ended.
+    pub(super) had_confirms: bool,
+    pub(super) no_ack_channels: NoAckChannels,
 }
 
 /// How far sizegate has closed the connection.
@@ -177,6 +180,8 @@ impl Connection {
             address: Vec::new(),
             close: Close::Open,
             was_held: false,
+            had_confirms: false,
+            no_ack_channels: NoAckChannels::default(),
         }
     }
 
@@ -220,6 +225,14 @@ impl Connection {
             return Err(self.too_many(ceiling));
         }
         Ok(())
+    }
+
+    /// Records a content that begins on a channel.
+    #[inline]
+    pub(super) fn record_delivery_kind(&mut self, from: Side, channel: Channel) {
+        if from == Side::Broker && self.no_ack_channels.may_contain(channel) {
+            self.guard.deliveries.add_settled();
+        }
     }
 
     /// The refused contents of a side. The first call takes them from the channels.
@@ -335,7 +348,11 @@ impl FrameHandler for Connection {
     }
 
     fn leftover(&mut self, from: Side, input: &[u8]) -> Result<Leftover, Halt> {
-        self.refused_contents(from).leftover(input)
+        let header = arrived(frame_header(input)?)?;
+        if header.frame_type == FrameType::Header {
+            self.record_delivery_kind(from, header.channel);
+        }
+        self.refused_contents(from).leftover(&header, input)
     }
 
     fn may_send(&self, to: Side) -> bool {

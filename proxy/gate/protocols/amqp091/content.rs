@@ -37,6 +37,7 @@ impl Connection {
                 (Direction::ToBroker, ContentMethod::Publish(publish))
             }
             (Side::Broker, CommonMethod::Deliver(deliver)) if !self.skips_jobs => {
+                self.record_delivery_kind(from, common.channel);
                 (Direction::ToClient, ContentMethod::Deliver(deliver))
             }
             _ => return false,
@@ -87,6 +88,8 @@ impl Connection {
         if matches!(method, ContentMethod::Return) {
             return self.content_is_due(from, channel, Fate::Passes { uncounted: None }, len);
         }
+        self.record_delivery_kind(from, channel);
+
         // The shutdown is about to close the connection. The broker then takes this job back, so it must not run here too.
         if from == Side::Broker
             && self.skips_jobs

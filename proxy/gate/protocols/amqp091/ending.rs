@@ -2,7 +2,7 @@
 
 use parsers::amqp091::Malformed;
 
-use super::channel::Consumers;
+use super::channel::{ChannelMode, Consumers};
 use super::channels::Channels;
 use super::connection::{Close, Connection, Layer, PendingClose};
 use super::stopping::HeldClose;
@@ -109,6 +109,10 @@ impl EndHandler for Connection {
         let ending = Ending::by(Side::Client, Reason::Closed);
         self.leave(ending, "The client has left");
         self.sides.broker.owes_close_ok
+    }
+
+    fn awaits_confirms(&self) -> bool {
+        self.had_confirms
     }
 
     fn is_done_with_client(&self) -> bool {
@@ -224,6 +228,10 @@ impl Connection {
         for side in SIDES {
             self.refused_contents(side);
         }
+        self.had_confirms |= self
+            .channels
+            .iter()
+            .any(|(_, state)| matches!(state.mode, ChannelMode::Confirm(_)));
         std::mem::take(&mut self.channels)
     }
 

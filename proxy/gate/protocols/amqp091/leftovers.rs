@@ -1,11 +1,11 @@
-//! Finds the rest of refused messages among the frames that are dropped at the end of a connection.
+//! Finds the losses among the frames that are dropped at the end of a connection.
 //!
 //! No method may interrupt a content (AMQP 0-9-1 §4.2.6), so a refused content lasts until the next method on its
 //! channel.
 
 use std::collections::BTreeSet;
 
-use parsers::amqp091::{Channel, FrameType, content_header, frame_header};
+use parsers::amqp091::{Channel, FrameHeader, FrameType, content_header};
 
 use super::channels::Channels;
 use super::{BASIC_PUBLISH, Halt, METHOD_ID};
@@ -34,8 +34,11 @@ impl RefusedContents {
     }
 
     /// See [`FrameHandler::leftover`](crate::walk::FrameHandler::leftover).
-    pub(super) fn leftover(&mut self, input: &[u8]) -> Result<Leftover, Halt> {
-        let header = arrived(frame_header(input)?)?;
+    pub(super) fn leftover(
+        &mut self,
+        header: &FrameHeader,
+        input: &[u8],
+    ) -> Result<Leftover, Halt> {
         let is_loss = match header.frame_type {
             FrameType::Header | FrameType::Body => !self.channels.contains(&header.channel),
             FrameType::Method if header.end_at() >= METHOD_ID.end => {
@@ -54,7 +57,7 @@ impl RefusedContents {
         Ok(match header.frame_type {
             _ if !is_loss => Leftover::harmless(len),
             FrameType::Header => {
-                let content = arrived(content_header(&header, input)?)?;
+                let content = arrived(content_header(header, input)?)?;
                 Leftover::lost_message(len, content.message_size())
             }
             _ => Leftover::lost(len),
@@ -70,6 +73,21 @@ impl RefusedContents {
     pub(super) fn add_with_method(&mut self, channel: Channel) {
         self.add(channel);
         self.is_method_next = true;
+    }
+}
+
+/// The channels that have had a consumer without acknowledgements. Their numbers share 32 bits.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct NoAckChannels(u32);
+
+impl NoAckChannels {
+    pub(super) fn add(&mut self, channel: Channel) {
+        self.0 |= 1 << (channel.0 % 32);
+    }
+
+    #[inline]
+    pub(super) fn may_contain(self, channel: Channel) -> bool {
+        self.0 & (1 << (channel.0 % 32)) != 0
     }
 }
 

@@ -58,7 +58,7 @@ impl Connection {
         }
         if let M::BasicConsume(Consume { no_ack, .. }) | M::BasicGet(Get { no_ack, .. }) = method {
             match no_ack {
-                true => self.guard.deliveries.add_settled(),
+                true => self.no_ack_channels.add(channel),
                 false => self.guard.deliveries.add_jobs(),
             }
         }

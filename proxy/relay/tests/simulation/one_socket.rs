@@ -110,6 +110,18 @@ async fn a_broker_that_is_no_longer_read_still_gets_the_last_message() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_broker_that_is_no_longer_read_makes_no_drain_fail() {
+    for case in cases(End::Drain) {
+        let mut play = case.play(Way::Relayed).await;
+        play.publish(SMALL_SIZE).await;
+        play.end().await;
+        play.flood(2 * LINGER).await;
+        assert!(play.line.broker.is_reset(), "{case:?}");
+        assert!(!play.shared.services.lifecycle.was_cut(), "{case:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn jobs_are_read_up_to_the_close_of_their_broker() {
     for mut case in [End::ClientResets, End::Drain]
         .into_iter()
@@ -120,6 +132,53 @@ async fn jobs_are_read_up_to_the_close_of_their_broker() {
         let mut play = case.play(Way::Relayed).await;
         play.end().await;
         assert!(play.flood(SECOND).await > 2 << 20, "{case:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_channel_that_gets_the_deliveries_decides_whether_they_are_read() {
+    let all = [End::ClientResets, End::Drain].into_iter().flat_map(cases);
+    for case in all.filter(|case| case.protocol == "amqp091") {
+        for (has_jobs, other_bits) in [(true, NO_ACK), (false, 0)] {
+            let mut play = Case { has_jobs, ..case }.play(Way::Relayed).await;
+            play.line.play(&open_channel(2)).await;
+            play.line
+                .play(&[(From::Client, consume(2, other_bits))])
+                .await;
+            play.end().await;
+            assert_eq!(play.flood(SECOND).await > 2 << 20, has_jobs, "{case:?}");
+            assert!(!play.line.broker.is_reset(), "{case:?}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_backlog_before_an_mqtt_disconnect_is_read_to_its_end() {
+    for case in cases(End::ClientExits).filter(|case| case.protocol == "mqtt") {
+        let mut play = case.play(Way::Relayed).await;
+        play.line.client.send(&mqtt::DISCONNECT);
+        play.end().await;
+        assert!(play.flood(SECOND).await > 2 << 20, "{case:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_broker_of_a_mere_subscriber_is_reset_when_it_is_no_longer_read() {
+    for case in CLIENT_ENDS.into_iter().flat_map(cases) {
+        let mut play = case.play(Way::Relayed).await;
+        play.end().await;
+        play.flood(SECOND).await;
+        assert!(play.line.broker.is_reset(), "{case:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_sender_with_confirms_may_finish_its_batch() {
+    for case in cases(End::Oversize).filter(|case| case.protocol == "amqp091") {
+        let mut play = case.play(Way::Relayed).await;
+        let select = amqp091::method(1, (85, 10), &[&[1]]);
+        play.line.play(&[(From::Client, select)]).await;
+        assert!(play.lost_publishes().await > 90, "{case:?}");
     }
 }
 
@@ -276,6 +335,23 @@ fn cases(end: End) -> impl Iterator<Item = Case> {
     })
 }
 
+fn open_channel(channel: u16) -> [(From, Vec<u8>); 2] {
+    [
+        (From::Client, amqp091::method(channel, (20, 10), &[&[0]])),
+        (From::Broker, amqp091::method(channel, (20, 11), &[&[0; 4]])),
+    ]
+}
+
+/// basic.consume with these bits.
+fn consume(channel: u16, bits: u8) -> Vec<u8> {
+    use amqp091::{long, method, short};
+    method(
+        channel,
+        (60, 20),
+        &[&[0, 0], &short("q"), &short("c"), &[bits], &long(b"")],
+    )
+}
+
 impl Case {
     /// A connection just before its end.
     async fn play(self, way: Way) -> Play {
@@ -294,6 +370,11 @@ impl Case {
         };
 
         let mut steps = greeting(self.protocol);
+        if self.protocol == "amqp091" {
+            // The greeting's channel has confirms.
+            steps.truncate(6);
+            steps.extend(open_channel(1));
+        }
         match self.end {
             End::LoginRefused | End::BrokerUnreachable => steps.truncate(1),
             _ => steps.extend(
@@ -315,20 +396,14 @@ impl Case {
 
     /// The client's request for deliveries, and the broker's answer.
     fn subscription(self) -> [Vec<u8>; 2] {
-        use amqp091::{long, method, short};
-        let no_ack = if self.has_jobs { 0 } else { 0x02 };
         match self.protocol {
             "mqtt" => [
                 mqtt::subscribe(Version::V5, "t"),
                 mqtt::packet(0x90, &[0, 1, 0, 0]),
             ],
             "amqp091" => [
-                method(
-                    1,
-                    (60, 20),
-                    &[&[0, 0], &short("q"), &short("c"), &[no_ack], &long(b"")],
-                ),
-                method(1, (60, 21), &[&short("c")]),
+                consume(1, if self.has_jobs { 0 } else { NO_ACK }),
+                amqp091::method(1, (60, 21), &[&amqp091::short("c")]),
             ],
             _ => [
                 [amqp10::attach_receiver(INBOX), amqp10::flow(INBOX, 1 << 20)].concat(),
@@ -388,7 +463,7 @@ impl Play {
         let mut sent = 0;
         while Instant::now() < end {
             while self.line.broker.may_send() && sent < QUEUE {
-                sent += self.deliver(8_000);
+                sent += self.deliver(4_000);
             }
             self.line.run(TICK).await;
         }
@@ -442,3 +517,4 @@ const QUEUE: usize = 10 << 20;
 const BUFFERS: usize = 10 * WINDOW;
 const PAUSE: Duration = Duration::from_millis(50);
 const SECOND: Duration = Duration::from_secs(1);
+const NO_ACK: u8 = 0x02;

@@ -267,6 +267,8 @@ impl Connection {
         match (from, transfer.settled) {
             (Side::Client, _) => {}
             (Side::Broker, Some(true)) => self.guard.deliveries.add_settled(),
+            // A later frame need not repeat that its delivery is settled.
+            (Side::Broker, _) if transfer.delivery_id.is_none() => {}
             (Side::Broker, _) => self.guard.deliveries.add_jobs(),
         }
     }

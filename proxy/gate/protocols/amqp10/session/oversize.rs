@@ -240,14 +240,13 @@ impl Session {
         let is_later = transfer
             .delivery_id
             .is_some_and(|id| Some(id) != unfinished);
-        let continues_loss = transfer.delivery_id.is_none() && cx.shared.lost_after_detach > 0;
-        if from == Side::Broker && (is_later && transfer.settled == Some(true) || continues_loss) {
+        if from == Side::Broker && is_later && transfer.settled == Some(true) {
             let lost = &mut cx.shared.lost_after_detach;
             if *lost as usize > MAX_LOST_AFTER_DETACH {
                 let what = "bytes of deliveries after a detach";
                 return Err(cx.too_many(Ceiling::new(what, MAX_LOST_AFTER_DETACH)));
             }
-            *lost = lost.saturating_add(incoming.len() as u32);
+            *lost += incoming.len().min(MAX_COUNTED_LEN) as u32;
         }
 
         deliveries.window.receive();
@@ -290,3 +289,6 @@ fn record_dropped(
 
 /// Linux's largest send buffer by default. A broker may have written this much before the detach reached it.
 const MAX_LOST_AFTER_DETACH: usize = 4 << 20;
+/// A broker that reads may still use up its credit, which is up to 1,000 by default. So many deliveries must stay
+/// below that ceiling, however large they are.
+const MAX_COUNTED_LEN: usize = 4 << 10;
