@@ -46,14 +46,14 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tracing::warn;
 
-use self::dial::{BrokerConnection, broker_lost, record_failure};
+use self::dial::{BrokerConnection, Dial, broker_lost, record_failure};
 use self::handshake::{Handshake, LARGE_BUFFERS};
 use self::pump::{Pump, PumpEvent};
 pub(crate) use self::quota::QuotaUsage;
 pub(crate) use self::reception::ClientReception;
 use self::record::ConnectionRecord;
 use self::start::{StartedRelay, start_client};
-use self::takeover::LoginRegistry;
+use self::takeover::{LoginRegistry, drain_grace};
 use self::task::run_relay;
 use self::time_share::Ticket;
 pub(crate) use self::time_share::TimeShare;
@@ -229,21 +229,11 @@ async fn establish<S: Socket>(
                 (PumpEvent::Over, _) => break,
                 (PumpEvent::Established, _) => return Some(pump),
                 (PumpEvent::NeedsBroker, Some(dial)) => {
-                    pump.pause_handshake();
-                    let dial = async {
-                        let began = Instant::now();
-                        pump.await_takeover(&broker.to_string()).await;
-                        pump.reached(Milestone::Dialling(broker));
-                        dial.begin(began.elapsed()).await
+                    let Some(result) = connect(shared, &mut pump, dial, broker).await else {
+                        pump.end_without_broker(Ending::ours(Reason::Drain));
+                        continue;
                     };
-                    tokio::select! {
-                        biased;
-                        result = dial => result,
-                        () = shared.services.lifecycle.draining.cancelled() => {
-                            pump.end_without_broker(Ending::ours(Reason::Drain));
-                            continue;
-                        }
-                    }
+                    result
                 }
                 (PumpEvent::NeedsBroker, None) => unreachable!("a broker is dialled once"),
                 (PumpEvent::TlsRefused(fault), _) => Err(broker_lost(shared, fault)),
@@ -270,6 +260,33 @@ async fn establish<S: Socket>(
     }
     pump.close();
     None
+}
+
+/// Dials the broker, once the login can overtake no earlier connection; `None` if the shutdown comes first.
+async fn connect<S: Socket>(
+    shared: &Relay,
+    pump: &mut Pump<S>,
+    dial: Dial<'_, S>,
+    broker: &(dyn Display + Sync),
+) -> Option<Result<BrokerConnection<S>, ConnectError>> {
+    pump.pause_handshake();
+    let began = Instant::now();
+    pump.await_takeover(&broker.to_string()).await;
+
+    let draining = &shared.services.lifecycle.draining;
+    let shutdown = async {
+        match draining.is_cancelled() {
+            true => Box::pin(drain_grace(shared)).await,
+            false => draining.cancelled().await,
+        }
+    };
+
+    pump.reached(Milestone::Dialling(broker));
+    tokio::select! {
+        biased;
+        result = dial.begin(began.elapsed()) => Some(result),
+        () = shutdown => None,
+    }
 }
 
 /// Counts a client until this is dropped.

@@ -16,7 +16,7 @@ use std::time::Duration;
 use gate::Side;
 use gate::contract::Standing;
 use gate::internal::RelayGate;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
 pub(super) use self::registry::LoginRegistry;
 use self::registry::{LoginKey, Registration};
@@ -35,8 +35,10 @@ pub(super) struct Takeover {
     registration: Registration,
     /// Its key once the broker has accepted it.
     client: LoginKey,
-    /// When the client's bytes were last forwarded; none before the first turn with a broker.
+    /// When the client's bytes were last forwarded or answered; none before the first turn with a broker.
     last_forwarded: Option<Instant>,
+    /// Whether that time is the one of the CONNACK, which shows that the broker is reading.
+    is_answered: bool,
 }
 
 impl Takeover {
@@ -61,8 +63,15 @@ impl Takeover {
         let deadline = Instant::now() + MAX_WAIT.min(shared.flags.connect_timeout / 2);
         for release in [unaccepted, registration.ask(client)].into_iter().flatten() {
             record.reached(Milestone::AwaitingOldConnection, Some(gate));
-            // Most logins do not wait, so their task reserves no space for the timer.
-            if Box::pin(timeout_at(deadline, release)).await.is_err() {
+            // Most logins do not wait, so their task reserves no space for the timers.
+            let is_released = Box::pin(async {
+                tokio::select! {
+                    biased;
+                    released = timeout_at(deadline, release) => released.is_ok(),
+                    () = drain_grace(shared) => false,
+                }
+            });
+            if !is_released.await {
                 record.reached(Milestone::WaitTimedOut, Some(gate));
                 shared.services.metrics.families.reconnect_timeouts.inc();
                 break;
@@ -73,6 +82,7 @@ impl Takeover {
             registration,
             client,
             last_forwarded: None,
+            is_answered: false,
         })
     }
 
@@ -84,11 +94,14 @@ impl Takeover {
         parts: &mut ConnectionParts<'_, S>,
         now: Instant,
     ) {
-        if parts.directions.of(Side::Client).carried() > 0 || self.last_forwarded.is_none() {
-            self.last_forwarded = Some(now);
-        }
         if !self.is_accepted() && parts.gate.info().standing == Standing::Accepted {
             self.registration.move_to(self.client);
+            self.last_forwarded = Some(now);
+            self.is_answered = true;
+        }
+        if parts.directions.of(Side::Client).carried() > 0 || self.last_forwarded.is_none() {
+            self.last_forwarded = Some(now);
+            self.is_answered = false;
         }
         if self.registration.is_awaited() {
             self.answer_logins(cx, parts, now);
@@ -114,12 +127,11 @@ impl Takeover {
         parts
             .timers
             .set_at_latest(Deadline::Takeover, now + LOOK_PAUSE);
+        self.registration.review_waiters();
 
-        // A login that the broker will refuse must not be a way around a rate.
-        let has_own_password = self.registration.review_waiters();
         let awaits = parts.directions.of(Side::Client).awaits();
-        if has_own_password
-            && matches!(awaits, Awaited::Rate | Awaited::RateAndMemory)
+        if matches!(awaits, Awaited::Rate | Awaited::RateAndMemory)
+            && self.registration.take_backlog_release()
             && let Some(pacer) = parts.directions.pacer()
             && pacer.release_backlog()
         {
@@ -156,17 +168,26 @@ impl Takeover {
 
         // Further bytes may be in the network, or in the broker's socket. Some systems report only zeros.
         let status = client.status();
-        let mut silence = now - self.last_forwarded.unwrap_or(now);
-        if status.received > 0 {
-            silence = silence.min(status.since_data);
-        }
-        silence < MIN_SILENCE + 2 * status.round_trip
+        let silence = MIN_SILENCE + 2 * status.round_trip;
+        let read_time = if self.is_answered { READ_TIME } else { silence };
+        status.received > 0 && status.since_data < silence
+            || now < self.last_forwarded.unwrap_or(now) + read_time
     }
+}
+
+/// Completes a moment after the shutdown has begun. Without its wait, a login would have reached the broker before
+/// that, so it gets such a moment for the wait, and another for its dial.
+pub(super) async fn drain_grace(shared: &Relay) {
+    shared.services.lifecycle.draining.cancelled().await;
+    sleep(shared.flags.linger.min(MAX_WAIT) / 4).await;
 }
 
 /// The longest wait of a login. A twin with the same id may never stop sending.
 const MAX_WAIT: Duration = Duration::from_secs(2);
 /// After this and two round trips, no further bytes are expected. Linux resends a lost segment after about 200 ms.
 const MIN_SILENCE: Duration = Duration::from_millis(250);
+/// The time for the few bytes that were sent with a CONNECT. With a longer one, logins that follow each other quickly
+/// would queue up.
+const READ_TIME: Duration = Duration::from_millis(40);
 /// The time between two looks at the sockets while a login waits.
 const LOOK_PAUSE: Duration = Duration::from_millis(20);

@@ -38,7 +38,8 @@ struct Entry {
 /// A login that waits until this is dropped.
 #[derive(Debug)]
 struct Waiter {
-    password: u32,
+    /// Whether it has the connection's password, and has not released a backlog yet.
+    may_release_backlog: bool,
     release: oneshot::Sender<()>,
 }
 
@@ -95,7 +96,10 @@ impl Entry {
     fn add_waiter(&self, password: u32) -> Release {
         let (release, released) = oneshot::channel();
         let mut waiters = lock(&self.waiters);
-        waiters.push(Waiter { password, release });
+        waiters.push(Waiter {
+            may_release_backlog: password == self.password,
+            release,
+        });
         self.is_awaited.store(true, Relaxed);
         self.task.wake_by_ref();
         released
@@ -127,14 +131,20 @@ impl Registration {
         self.entry.is_awaited.load(Relaxed)
     }
 
-    /// Forgets the logins that have stopped waiting. Returns whether one of the others has this connection's password.
-    pub(super) fn review_waiters(&self) -> bool {
+    /// Forgets the logins that have stopped waiting.
+    pub(super) fn review_waiters(&self) {
         let mut waiters = lock(&self.entry.waiters);
         waiters.retain(|waiter| !waiter.release.is_closed());
         self.entry.is_awaited.store(!waiters.is_empty(), Relaxed);
+    }
+
+    /// Whether a waiting login lets the backlog of a rate pass. Each does so once, because a live client would refill
+    /// it. A login with another password never does, because the broker may refuse it.
+    pub(super) fn take_backlog_release(&self) -> bool {
+        let mut waiters = lock(&self.entry.waiters);
         waiters
-            .iter()
-            .any(|waiter| waiter.password == self.entry.password)
+            .iter_mut()
+            .any(|waiter| std::mem::take(&mut waiter.may_release_backlog))
     }
 
     /// Lets the waiting logins continue. The entry stays, because the broker may refuse them.

@@ -118,15 +118,42 @@ async fn a_login_that_is_not_accepted_delays_only_its_own_client() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_drain_ends_a_waiting_login_without_a_word() {
+async fn a_login_that_waits_at_a_drain_still_reaches_the_broker() {
     let mut site = Site::start().await;
     site.stall();
-    let mut new = site.connect(&DEVICE, BROKER_IS_UP).await;
-    site.wait(&mut new, SECOND).await;
+    let slow_dial = Dial::WorksAfter(Duration::from_millis(700));
+    let mut new = site.connect(&DEVICE, slow_dial).await;
+    new.client.send(SMALL);
+    site.wait(&mut new, AT_ONCE).await;
 
     site.shared.services.lifecycle.begin_drain(LINGER);
-    assert_eq!(site.wait(&mut new, AT_ONCE).await, None);
-    assert!(new.client.heard.is_empty() && new.client.socket.with(|end| end.fin.is_some()));
+    assert!(site.wait(&mut new, SECOND).await.is_some());
+    assert!(new.broker.has_heard(SMALL));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_login_lets_only_one_backlog_pass() {
+    let shared = with_rate(QuotaKind::Messages, 10, SECOND, Mode::Enforce);
+    let mut site = Site::with(shared, Transport::Tcp, &DEVICE).await;
+    site.old.broker.heard.clear();
+    let mut new = site.connect(&DEVICE, BROKER_IS_UP).await;
+    for _ in 0..3 {
+        site.old.client.send(&SMALL.repeat(30));
+        site.wait(&mut new, SECOND / 10).await;
+    }
+    assert_eq!(site.old.broker.heard, SMALL.repeat(30));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_login_that_has_waited_passes_little_of_that_on() {
+    let mut site = Site::start().await;
+    site.old.client.send(SMALL);
+    let mut second = site.connect(&DEVICE, BROKER_IS_UP).await;
+    site.wait(&mut second, SECOND).await.unwrap();
+    second.broker.send(CONNACK_V5);
+
+    site.old = second;
+    assert!(site.log_in(&DEVICE).await < SECOND / 10);
 }
 
 /// A sizegate with one connection that its broker has accepted, and that has been silent for a second.
