@@ -4,7 +4,7 @@
 //! row of those tables is earned by traffic, and counts begin anew. They join each copy of these tables instead.
 
 use std::cmp::Reverse;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::hash::Hash;
 use std::net::IpAddr;
 use std::sync::atomic::Ordering::Relaxed;
@@ -25,6 +25,10 @@ pub(crate) struct EarlierStarts {
     pub(crate) first: String,
     /// The time that they have watched together.
     pub(crate) watched: Duration,
+    /// When they last had each kind of problem that matters for a first limit, by the name of the kind.
+    pub(crate) problems: BTreeMap<String, Instant>,
+    /// Until this time, other flags have decided how sizes are counted and names are read.
+    pub(crate) counting_changed_at: Option<Instant>,
 }
 
 /// The tables of the last start.

@@ -13,6 +13,7 @@ use crate::tools::shared::collect::{Suggestion, full_report};
 use crate::tools::shared::draft::size_text;
 use crate::tools::shared::observed::{Observed, Oversized};
 use crate::tools::shared::report::{FullReport, RuleReport, VolumeReport};
+use crate::tools::shared::state_caveats;
 use crate::tools::snapshot;
 use crate::traffic::ProblemReport;
 
@@ -50,7 +51,9 @@ impl Facts {
 
     pub(crate) fn full_report(&self, suggestion: Suggestion) -> FullReport {
         let settings = self.services.settings.current();
-        full_report(self.observe(&settings.policy), &settings, suggestion)
+        let mut observed = self.observe(&settings.policy);
+        observed.warnings = state_caveats::all(&observed, &settings.policy);
+        full_report(observed, &settings, suggestion)
     }
 
     pub(crate) fn snapshot(&self) -> String {

@@ -11,6 +11,7 @@ use crate::brokers::{RuleUse, protocol_of};
 use crate::tools::shared::broker_side::{REMINDER, needs_reminder};
 use crate::tools::shared::draft::size_text;
 use crate::tools::shared::observed::{Observed, UNDATED};
+use crate::tools::shared::state_caveats;
 use crate::tools::shared::text::{bytes, last_seen};
 use crate::tools::shared::watch_time::Tightening;
 use crate::traffic::{Note, ProblemKind, SizeClass};
@@ -21,6 +22,9 @@ pub(super) fn of(change: &Change, observed: &[&Observed]) -> Vec<String> {
     for observed in observed {
         notes.extend(about_broker(change, observed));
         notes.extend(about_workers(change, observed));
+
+        let clients = state_caveats::about_clients(observed, change.now.judge.policy());
+        notes.extend(clients.iter().map(|text| format!("Not judged: {text}")));
     }
     notes.extend(change.then.warnings.iter().map(ToString::to_string));
     notes

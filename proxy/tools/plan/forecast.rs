@@ -24,7 +24,7 @@ use crate::tools::shared::broker_side::only_delivered;
 use crate::tools::shared::marks::are_several;
 use crate::tools::shared::observed::Observed;
 use crate::tools::shared::text::is_near;
-use crate::tools::shared::watch_time;
+use crate::tools::shared::{state_caveats, watch_time};
 use crate::tools::snapshot::Process;
 use crate::traffic::{Note, Peaks, Sighting, SizeClass, smallest_similar};
 
@@ -54,6 +54,9 @@ pub(super) struct Forecast<'a> {
     /// The note that the limits are tightened too early. It changes no exit code.
     #[serde(skip)]
     pub(super) short_watch: Option<String>,
+    /// The note that a node could not load its state. It changes no exit code.
+    #[serde(skip)]
+    pub(super) missing_state: Option<String>,
     #[serde(skip)]
     pub(super) window: Option<Duration>,
     #[serde(skip)]
@@ -140,6 +143,9 @@ impl<'a> Forecast<'a> {
         }));
         for group in &groups {
             forecast.describe(group, &sent);
+        }
+        for process in processes {
+            forecast.describe_state(&process.observed);
         }
         forecast.has_traffic = !matched.is_empty();
         if !forecast.newly_refused.is_empty() {
@@ -280,6 +286,15 @@ impl<'a> Forecast<'a> {
                 self.doubts.extend(text.clone());
             }
             self.notes.extend(text);
+        }
+    }
+
+    fn describe_state(&mut self, observed: &Observed) {
+        self.doubts
+            .extend(state_caveats::about_counting(observed).map(String::from));
+        if let Some(text) = state_caveats::about_loading(observed) {
+            self.missing_state = Some(format!("WARNING: {text}"));
+            self.notes.extend(self.missing_state.clone());
         }
     }
 

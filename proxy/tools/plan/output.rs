@@ -28,6 +28,7 @@ pub(super) fn text(forecast: &Forecast<'_>) -> String {
             !forecast.warnings.contains(it.as_str())
                 && !forecast.doubts.contains(*it)
                 && forecast.short_watch.as_ref() != Some(it)
+                && forecast.missing_state.as_ref() != Some(it)
         });
         parts.extend([
             rows(forecast, "NEWLY REFUSED", &forecast.newly_refused),
@@ -139,6 +140,7 @@ fn verdict(forecast: &Forecast<'_>) -> Vec<String> {
         Verdict::Unknown => vec![NO_TRAFFIC.to_owned()],
     };
     lines.extend(forecast.warnings.iter().copied().map(String::from));
+    lines.extend(forecast.missing_state.clone());
     lines.extend(forecast.short_watch.clone());
     lines
 }

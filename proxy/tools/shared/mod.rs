@@ -11,6 +11,7 @@
 //! | `broker_side` | finds what `suggest` and `plan` say about the broker's own limit and its stored messages |
 //! | `draft` | holds a limits file while `suggest` or `merge` edits it |
 //! | `watch_time` | tells how long sizegate has watched, and whether that is enough to lower a limit |
+//! | `state_caveats` | finds what `suggest` and `plan` say about the time before a restart |
 //! | `text` | writes numbers and tables for a terminal |
 
 pub(super) mod attention;
@@ -23,6 +24,7 @@ pub(super) mod observed;
 pub mod report;
 mod rows;
 pub(super) mod search;
+pub(super) mod state_caveats;
 pub(super) mod text;
 pub(super) mod timeline;
 pub(super) mod watch_time;

@@ -17,7 +17,7 @@ use crate::traffic::{
 pub(crate) struct Observed {
     /// The snapshots that they come from; none for a running sizegate.
     pub(crate) sources: Vec<SourceReport>,
-    /// What a reader of the suggestion must know about these snapshots.
+    /// What a reader of the suggestion must know about these observations.
     pub(crate) warnings: Vec<String>,
     pub(crate) version: String,
     pub(crate) listen: Vec<String>,
@@ -78,6 +78,13 @@ impl Observed {
             .extend(self.classes.extract_if(.., |class| !is_recent(class)));
         self.deliveries.retain(is_recent);
         self.job_copies.retain(is_recent);
+
+        if let (Some(starts), Some(window)) = (&mut self.earlier_starts, window) {
+            starts.problems.retain(|_, at| at.elapsed() <= window);
+            starts
+                .counting_changed_at
+                .take_if(|at| at.elapsed() > window);
+        }
     }
 
     pub(crate) fn classes_of(&self, direction: Direction) -> &[SizeClass] {

@@ -74,6 +74,12 @@ pub(super) struct EarlierStarts {
     /// The `process` of the first of them.
     pub(super) first: String,
     pub(super) watched_ms: u64,
+    /// The age of their latest problem of each kind that matters for a first limit.
+    #[serde(default)]
+    pub(super) problem_ages: BTreeMap<String, u32>,
+    /// The time since the last of them ended that had another `--mqtt-size`, `--amqp-size` or `--mqtt-vhost`.
+    #[serde(default)]
+    pub(super) counting_change_age: Option<u32>,
 }
 
 /// The limits in force.

@@ -63,10 +63,7 @@ impl Loader<'_> {
             version: text(&source.sizegate),
             listen: source.listen.iter().map(|it| text(it)).collect(),
             uptime: Duration::from_millis(source.uptime_ms()),
-            earlier_starts: source.earlier.map(|starts| EarlierStarts {
-                first: text(&starts.first),
-                watched: Duration::from_millis(starts.watched_ms),
-            }),
+            earlier_starts: source.earlier.map(|starts| self.earlier_starts(starts)),
             covered: source.covered.map(seconds),
             is_broker_reachable: source.broker_reachable,
             is_dry_run: snapshot.limits.dry_run,
@@ -93,6 +90,18 @@ impl Loader<'_> {
                 .collect(),
             rules: snapshot.rules.into_iter().map(|it| self.rule(it)).collect(),
             unlisted_rules: snapshot.unlisted_rules as usize,
+        }
+    }
+
+    fn earlier_starts(&self, starts: format::EarlierStarts) -> EarlierStarts {
+        let problems = starts.problem_ages.into_iter();
+        EarlierStarts {
+            first: text(&starts.first),
+            watched: Duration::from_millis(starts.watched_ms),
+            problems: problems
+                .map(|(kind, age)| (text(&kind), self.time(age)))
+                .collect(),
+            counting_changed_at: starts.counting_change_age.map(|age| self.time(age)),
         }
     }
 
@@ -236,7 +245,7 @@ impl Loader<'_> {
         }
     }
 
-    fn time(&self, age: u32) -> Instant {
+    pub(super) fn time(&self, age: u32) -> Instant {
         let now = Instant::now();
         now.checked_sub(self.age + seconds(age)).unwrap_or(now)
     }

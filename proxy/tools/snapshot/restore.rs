@@ -1,22 +1,25 @@
-//! Gives a running sizegate the sizes in the snapshot of its last start. Counts and problems are left out.
+//! Gives a running sizegate the sizes in the snapshot of its last start. Counts are left out, and problems
+//! remain only as caveats of `suggest` and `plan`.
 //!
 //! The limits may have changed in between, so the sizes move to today's rules as they do at a reload.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use gate::Direction;
 use gate::internal::{RuleName, restate_usage};
 use gate::policy::Policy;
+use tokio::time::Instant;
 
 use super::format::{self, Snapshot};
 use super::load::{Loader, text};
 use super::{parse, store};
-use crate::config::limits_file::settings_of;
+use crate::config::limits_file::{line_of, settings_of};
 use crate::names::without_signatures;
 use crate::services::Services;
 use crate::tools::shared::observed::Observed;
+use crate::tools::shared::state_caveats::is_lasting;
 use crate::traffic::replay::Reassignment;
 use crate::traffic::{DatedSize, EarlierStarts, EarlierTables, Route, SizeClass};
 
@@ -34,22 +37,18 @@ pub(crate) fn restore(bytes: &[u8], services: &Services) -> Result<Restored, Str
     let policy = &services.settings.current().policy;
     let other_policy = other_policy(&snapshot.limits, policy);
 
-    let source = &snapshot.source;
-    let now = UNIX_EPOCH.elapsed().unwrap_or_default();
-    let age = now.saturating_sub(Duration::from_millis(source.taken_ms));
-    // While this process was waiting for the folder, both have watched the same time.
-    let overlap = services.traffic.uptime().saturating_sub(age);
-    let watched = Duration::from_millis(source.watched_ms).saturating_sub(overlap);
-
-    let starts = EarlierStarts {
-        first: text(source.first_process()),
-        watched,
-    };
     let loader = Loader {
         node: "",
-        age,
+        age: time_since_save(&snapshot.source),
         has_newest_limits: other_policy.is_none(),
     };
+    let starts = EarlierStarts {
+        first: text(snapshot.source.first_process()),
+        watched: watched_time(&snapshot, loader.age, services.traffic.uptime()),
+        problems: lasting_problems(&snapshot, &loader),
+        counting_changed_at: counting_change_age(&snapshot, policy).map(|age| loader.time(age)),
+    };
+    let watched = starts.watched;
     let observed = load_with_upstreams(&loader, snapshot);
 
     let old = other_policy.as_ref().unwrap_or(policy);
@@ -72,6 +71,76 @@ pub(crate) fn restore(bytes: &[u8], services: &Services) -> Result<Restored, Str
 /// The largest size of each class, in their order.
 pub(crate) fn sizes_of(sent: &[SizeClass], received: &[SizeClass]) -> Vec<u64> {
     Vec::from_iter(sent.iter().chain(received).map(|class| class.largest.size))
+}
+
+/// Zero if the clock was not set at the save, because `--since` would otherwise leave out all sizes.
+fn time_since_save(source: &format::Source) -> Duration {
+    let saved = Duration::from_millis(source.taken_ms);
+    if saved < MIN_DATE {
+        return Duration::ZERO;
+    }
+    UNIX_EPOCH
+        .elapsed()
+        .unwrap_or_default()
+        .saturating_sub(saved)
+}
+
+/// The time that a snapshot of this age adds to the uptime.
+fn watched_time(snapshot: &Snapshot, age: Duration, uptime: Duration) -> Duration {
+    // A sizegate that has never seen a message was not yet in front of the clients.
+    if !has_messages(snapshot) {
+        return Duration::ZERO;
+    }
+
+    // While this process was waiting for the folder, both have watched the same time.
+    let overlap = uptime.saturating_sub(age);
+    Duration::from_millis(snapshot.source.watched_ms).saturating_sub(overlap)
+}
+
+fn has_messages(snapshot: &Snapshot) -> bool {
+    let mut classes = snapshot
+        .classes
+        .iter()
+        .chain(snapshot.deliveries.iter().flatten());
+    classes.next().is_some()
+}
+
+/// See [`EarlierStarts::problems`].
+fn lasting_problems(snapshot: &Snapshot, loader: &Loader<'_>) -> BTreeMap<String, Instant> {
+    let earlier = snapshot
+        .source
+        .earlier
+        .iter()
+        .flat_map(|starts| &starts.problem_ages);
+    let own = snapshot
+        .problems
+        .iter()
+        .map(|problem| (&problem.kind, &problem.age));
+
+    let mut problems = BTreeMap::new();
+    for (kind, age) in earlier.chain(own).filter(|(kind, _)| is_lasting(kind)) {
+        let at = loader.time(*age);
+        let latest = problems.entry(kind.clone()).or_insert(at);
+        *latest = at.max(*latest);
+    }
+    problems
+}
+
+/// The age of [`EarlierStarts::counting_changed_at`] when the snapshot was taken. Unreadable limits count as a change.
+fn counting_change_age(snapshot: &Snapshot, in_force: &Policy) -> Option<u32> {
+    let counting = |limits: &format::Limits| {
+        let line = line_of(&limits.flags, limits.file.as_deref()).ok()?;
+        Some((
+            line.flags.mqtt_size,
+            line.flags.amqp_size,
+            line.flags.mqtt_vhost,
+        ))
+    };
+
+    if has_messages(snapshot) && counting(&snapshot.limits) != counting(&store::limits(in_force)) {
+        return Some(0);
+    }
+    snapshot.source.earlier.as_ref()?.counting_change_age
 }
 
 /// The policy of stored limits, unless they are those in force.
@@ -174,3 +243,6 @@ fn restore_rules(mut by_rule: HashMap<String, PassedSizes>, policy: &Policy, ser
 fn key(rule: &str) -> String {
     RuleName::of(&without_signatures(rule)).to_string()
 }
+
+/// The beginning of 2025. No snapshot is older, but a clock without a battery starts at a year such as 1970 or 2000.
+const MIN_DATE: Duration = Duration::from_secs(1_735_689_600);

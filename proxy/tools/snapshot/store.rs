@@ -84,6 +84,12 @@ fn source(observed: &Observed, process: u64) -> format::Source {
             .map(|starts| format::EarlierStarts {
                 first: starts.first.clone(),
                 watched_ms: millis(starts.watched),
+                problem_ages: starts
+                    .problems
+                    .iter()
+                    .map(|(kind, at)| (kind.clone(), seconds(at.elapsed())))
+                    .collect(),
+                counting_change_age: starts.counting_changed_at.map(|at| seconds(at.elapsed())),
             }),
         covered: Spans::of(observed.covered, seconds),
         reload_age: observed.since_reload.map(seconds),

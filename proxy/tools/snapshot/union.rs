@@ -20,6 +20,7 @@ use crate::config::limits_file::settings_of;
 use crate::telemetry::Sums;
 use crate::tools::shared::observed::{Observed, UNDATED};
 use crate::tools::shared::report::{RuleReport, SourceReport, VolumeReport};
+use crate::tools::shared::state_caveats;
 use crate::tools::shared::text::printable;
 use crate::traffic::{self, Busiest, ClientRow, Figures, ProblemReport, Tally, UserSums};
 
@@ -100,7 +101,14 @@ pub(super) fn unite(
                 }
                 observed
             });
-    let observed = add_up(loaded.collect());
+    let loaded = Vec::from_iter(loaded);
+
+    let caveats = loaded
+        .iter()
+        .flat_map(|observed| state_caveats::all(observed, &settings.policy));
+    warnings.extend(BTreeSet::from_iter(caveats));
+
+    let observed = add_up(loaded);
     let sources = sources.into_iter().rev().collect();
     Ok((
         Observed {

@@ -8,6 +8,7 @@ use std::hash::{DefaultHasher, Hasher};
 use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
@@ -21,6 +22,17 @@ pub(super) struct Folder {
     handle: File,
     /// The hash of the file as it was last read or written; none if there was no file.
     known: Option<u64>,
+    /// The stamp of the file at that time.
+    stamp: Option<Stamp>,
+}
+
+/// Recognizes a file without reading it. A new owner or mode does not change the stamp.
+#[derive(PartialEq, Eq)]
+struct Stamp {
+    device: u64,
+    inode: u64,
+    length: u64,
+    modified: SystemTime,
 }
 
 /// Why the state cannot be loaded or saved. Each text follows the name of the file.
@@ -46,11 +58,13 @@ impl Folder {
     /// Locks the folder, and returns the bytes of its file if it has one.
     pub(super) fn open(path: &Path) -> Result<(Self, Option<Vec<u8>>), StateError> {
         let handle = lock(path)?;
+        let stamp = stamp(&path.join(FILE));
         let bytes = read(path)?;
         let folder = Self {
             path: path.to_owned(),
             handle,
             known: bytes.as_deref().map(hash),
+            stamp,
         };
         Ok((folder, bytes))
     }
@@ -75,6 +89,7 @@ impl Folder {
             .and_then(|()| fs::rename(self.path.join(DRAFT), self.path.join(FILE)))
             .inspect_err(|_| self.remove_draft())?;
         self.known = Some(hash(bytes));
+        self.stamp = stamp(&self.path.join(FILE));
         Ok(self.handle.sync_all()?)
     }
 
@@ -85,6 +100,11 @@ impl Folder {
             .is_ok_and(|locked| (locked.dev(), locked.ino()) == (current.dev(), current.ino()));
         if !is_same_folder {
             self.handle = lock(&self.path)?;
+        }
+
+        // After a broker's `chown -R`, the file is unreadable, but the rename needs only the folder.
+        if self.stamp.is_some() && self.stamp == stamp(&self.path.join(FILE)) {
+            return Ok(());
         }
 
         match read(&self.path)?.as_deref().map(hash) {
@@ -142,6 +162,16 @@ fn read(folder: &Path) -> Result<Option<Vec<u8>>, StateError> {
             .map(Some)
             .map_err(StateError::Unusable),
     }
+}
+
+fn stamp(file: &Path) -> Option<Stamp> {
+    let metadata = fs::metadata(file).ok()?;
+    Some(Stamp {
+        device: metadata.dev(),
+        inode: metadata.ino(),
+        length: metadata.len(),
+        modified: metadata.modified().ok()?,
+    })
 }
 
 fn hash(bytes: &[u8]) -> u64 {

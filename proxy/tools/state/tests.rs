@@ -1,5 +1,5 @@
 use std::fs;
-use std::os::unix::fs::{PermissionsExt, symlink};
+use std::os::unix::fs::{FileExt, PermissionsExt, symlink};
 
 use tempfile::tempdir;
 
@@ -138,6 +138,33 @@ fn a_file_that_was_changed_or_deleted_meanwhile_stays_so() {
     fs::remove_file(&file).unwrap();
     assert!(matches!(start.save(), Err(StateError::Deleted)));
     assert!(!file.exists());
+}
+
+#[test]
+fn a_file_that_has_become_unreadable_is_still_replaced() {
+    let folder = tempdir().unwrap();
+    let folder = folder.path();
+    Start::after("monthly", folder).save().unwrap();
+    let mut start = Start::new(folder);
+    start.step(Occasion::Check, 0).unwrap();
+
+    // First the loaded file, and then a saved one.
+    for address in ["yearly", "weekly"] {
+        let file = fs::File::options()
+            .write(true)
+            .open(folder.join(FILE))
+            .unwrap();
+        file.set_permissions(fs::Permissions::from_mode(0o000))
+            .unwrap();
+        // No mode stops root, so a wrong byte makes a save fail that reads the file.
+        let modified = file.metadata().unwrap().modified().unwrap();
+        file.write_all_at(b"?", 0).unwrap();
+        file.set_modified(modified).unwrap();
+
+        start.node.send("user", "id", address, 9_000_000);
+        start.save().unwrap();
+        assert!(stored(folder).contains("monthly") && stored(folder).contains(address));
+    }
 }
 
 #[test]

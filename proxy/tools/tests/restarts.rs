@@ -7,6 +7,9 @@ use super::random_sites::Dice;
 use super::*;
 use crate::tools::shared::report::FullReport;
 use crate::tools::snapshot::restore;
+use crate::traffic::ProblemKind;
+
+const FIRST_LIMIT: &str = "--max-message-size 1Mi";
 
 impl Site {
     fn restart(&mut self, file: &str) {
@@ -18,6 +21,13 @@ impl Site {
         self.connections.clear();
         self.node.0.services.traffic.expect_earlier_sizes();
         restore(state.as_bytes(), &self.node.0.services).unwrap();
+    }
+
+    /// Checks the plan for [`FIRST_LIMIT`], and the suggestions of the running node and of its snapshot.
+    fn both_tools_say(&self, parts: &[&str]) {
+        has(&self.plan(FIRST_LIMIT, None), parts);
+        has(&self.report().suggestion, parts);
+        has(&self.suggest(None), parts);
     }
 
     fn report(&self) -> FullReport {
@@ -280,7 +290,8 @@ async fn two_hosts_with_copies_of_one_state_stay_two_nodes() {
 
 #[tokio::test(start_paused = true)]
 async fn the_time_in_which_two_processes_have_watched_counts_once() {
-    let [first, second] = [""; 2].map(Site::new);
+    let [mut first, second] = [""; 2].map(Site::new);
+    first.send("sensor", "state", 100);
     first.wait(DAY * 2).await;
     restore(first.node.0.snapshot().as_bytes(), &second.node.0.services).unwrap();
     has(&second.plan("", None), &["watched for 2 days"]);
@@ -321,4 +332,100 @@ fn the_state_stops_growing_and_full_tables_keep_the_largest_sender() {
         ["report"; 2]
     );
     has(&report.suggestion, &["user:report=8Mi"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_caveat_about_clients_that_a_limit_closes_outlasts_restarts() {
+    for (kind, caveat) in [
+        (ProblemKind::ControlOversize, "exceeded --max-control-size"),
+        (ProblemKind::Malformed, "sent malformed data"),
+        (ProblemKind::UnknownForwarded, "used an unknown protocol"),
+    ] {
+        let mut site = Site::new("");
+        let problems = site.node.0.services.traffic.problems();
+        problems.add(kind, &fields_of("legacy"), "text");
+
+        for _ in 0..2 {
+            site.restart("");
+            assert!(site.report().problems.is_empty());
+            site.wait(DAY * 20).await;
+            site.send("sensor", "state", 100);
+            site.both_tools_say(&[caveat]);
+        }
+
+        has(&site.plan(FIRST_LIMIT, MONTH), &["!before a restart"]);
+        site.restart(FIRST_LIMIT);
+        site.both_tools_say(&["!before a restart"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn sizes_that_were_counted_otherwise_stay_in_doubt_until_since_leaves_them_out() {
+    for flag in [
+        "--mqtt-size payload",
+        "--amqp-size body",
+        "--mqtt-vhost username",
+    ] {
+        // The first change finds no size to doubt.
+        let mut site = Site::new("");
+        site.restart(flag);
+        site.send("sensor", "state", 100);
+        site.restart(flag);
+        site.both_tools_say(&["!another --mqtt-size"]);
+
+        for _ in 0..2 {
+            site.restart("");
+            site.wait(DAY * 20).await;
+            site.both_tools_say(&["another --mqtt-size"]);
+            has(&site.plan(FIRST_LIMIT, None), &["Cannot tell"]);
+        }
+
+        site.send("sensor", "state", 100);
+        has(&site.plan(FIRST_LIMIT, MONTH), &[PASSES]);
+        has(&site.suggest(MONTH), &["!another --mqtt-size"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_idle_start_counts_as_watched_only_after_the_first_message() {
+    let mut site = Site::new("");
+    site.wait(DAY * 8).await;
+    site.restart("");
+    site.send("sensor", "state", 100);
+    has(&site.plan(FIRST_LIMIT, None), &["watched for only"]);
+
+    site.restart("");
+    site.wait(DAY * 8).await;
+    site.restart("");
+    has(&site.plan(FIRST_LIMIT, None), &["watched for 8 days"]);
+}
+
+#[test]
+fn a_state_that_was_not_loaded_is_a_warning_and_changes_no_verdict() {
+    let fail = |site: &Site| {
+        let problems = site.node.0.services.traffic.problems();
+        problems.replace(&ProblemKind::StateNotSaved, std::iter::once(String::new()));
+    };
+    let mut site = Site::new("");
+    fail(&site);
+    site.both_tools_say(&["WARNING: no state was loaded"]);
+
+    site.send("sensor", "state", 100);
+    site.both_tools_say(&["WARNING: no state was loaded"]);
+    has(&site.plan(FIRST_LIMIT, None), &[PASSES]);
+
+    site.restart("");
+    fail(&site);
+    site.both_tools_say(&["!no state was loaded"]);
+}
+
+#[test]
+fn a_save_under_an_unset_clock_ages_no_size() {
+    let mut site = Site::new("");
+    site.send("report", "monthly", 5_000_000);
+    let state = edited(&site.node.0.snapshot(), |json| {
+        json["source"]["taken_ms"] = json!(60_000);
+    });
+    site.start_from(&state, "");
+    has(&site.plan(FIRST_LIMIT, MONTH), &["NEWLY REFUSED"]);
 }
