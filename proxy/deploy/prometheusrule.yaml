@@ -297,6 +297,17 @@ spec:
               The log line "limits not reloaded" names each faulty line of the file. With this file,
               the next start fails, and the broker of a new pod does not start either.
 
+        - alert: SizegateStateNotSaved
+          expr: sizegate_state_usable == 0
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: sizegate cannot load or save the observed sizes
+            description: >-
+              The log line "state not saved" shows the error. Clients are not affected, but
+              `sizegate suggest` and `sizegate plan` may miss the messages from before a restart.
+
         - alert: SizegateLogLinesDropped
           expr: increase(sizegate_log_lines_dropped_total[15m]) > 0
           labels:

@@ -9,6 +9,7 @@ scene_the_guide_protects_mosquitto() {
     as_operator "$(quote guide/get-started 'apt install' | grep -vx proxy/deploy/debian/build)"
     [ "$(ports; property MainPID mosquitto)" = "$before" ]
     prints disabled systemctl is-enabled sizegate
+    prints '^700 sizegate$' stat --format '%a %U' /var/lib/sizegate
     prints max-message-size man sizegate
     prints '-F _sizegate' bash -c '. /usr/share/bash-completion/bash_completion; _comp_load sizegate; complete -p sizegate'
 

@@ -126,6 +126,25 @@ rebooted_a_rare_message_outlasts_a_restart_and_a_reboot() {
     prints '"classes":\[\]' sizegate snapshot
 }
 
+scene_the_sizes_can_be_forgotten_before_the_first_save() {
+    start_service
+    send_rare_message -p 1884
+    follow reference/state 'sudo rm'
+    prints '"classes":\[\]' sizegate snapshot
+}
+
+scene_a_drop_in_turns_the_state_off() {
+    install_package
+    rm -rf /var/lib/sizegate
+    mkdir -p /etc/systemd/system/sizegate.service.d
+    quote reference/state StateDirectory= >/etc/systemd/system/sizegate.service.d/override.conf
+    systemctl daemon-reload
+    start_service
+    systemctl reload sizegate
+    only_the_small_message_arrives -p 1884
+    [ ! -e /var/lib/sizegate ]
+}
+
 # send_at_shutdown BROKER: starts an application that knows only the broker's unit, and runs the Python on standard input when it stops.
 send_at_shutdown() {
     cat >/root/last.py

@@ -139,6 +139,12 @@ tests:
         eval_time: 90m
         exp_samples: [{labels: '{alertname="SizegateLimitsNotReloaded"}', value: 1}]
   - interval: 1m
+    input_series: [{series: 'sizegate_state_usable', values: 1x5 0x85}]
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing", alertname="SizegateStateNotSaved"})
+        eval_time: 90m
+        exp_samples: [{labels: '{alertname="SizegateStateNotSaved"}', value: 1}]
+  - interval: 1m
     input_series: [{series: 'sizegate_log_lines_dropped_total', values: 0x85 1x5}]
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing", alertname="SizegateLogLinesDropped"})
@@ -156,6 +162,7 @@ tests:
       - {series: 'sizegate_messages_total{verdict="allowed"}', values: 0+5000x90}
       - {series: 'sizegate_connections_closed_total{reason="closed"}', values: 0+5000x90}
       - {series: 'sizegate_draining', values: 0x90}
+      - {series: 'sizegate_state_usable', values: 1x85 0x5}
       - {series: 'sizegate_limits_last_reload_successful', values: 0x85 1x5}
       - {series: 'sizegate_certificate_last_reload_successful', values: 0x85 1x5}
       - {series: 'sizegate_certificate_expiry_timestamp_seconds{role="server"}', values: 691200x90}
