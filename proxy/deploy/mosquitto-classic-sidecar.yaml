@@ -93,7 +93,7 @@ spec:
             - name: sizegate
               containerPort: 9090
           # Istio sends HTTP probes to its proxy, which may start much later.
-          # The port must be that of the first --listen.
+          # The port must be that of a --listen.
           startupProbe:
             exec:
               command: [/sizegate, top, --once, ":1883"]

@@ -136,7 +136,7 @@ spec:
             - name: sizegate
               containerPort: 9090
           # Istio sends HTTP probes to its proxy, which may start only after this probe has passed.
-          # The port must be that of the first --listen.
+          # The port must be that of a --listen.
           startupProbe:
             exec:
               command: [/sizegate, top, --once, ":11883"]

@@ -112,7 +112,7 @@ spec:
               containerPort: 9090
           # The broker starts once sizegate answers. `top` needs no broker.
           # Istio sends HTTP probes to its proxy, which may start only after this probe has passed.
-          # The port must be that of the first --listen.
+          # The port must be that of a --listen.
           startupProbe:
             exec:
               command: [/sizegate, top, --once, ":1883"]

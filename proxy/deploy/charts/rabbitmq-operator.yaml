@@ -37,7 +37,7 @@ spec:
                   - {name: sizegate, mountPath: /limits}
                 terminationMessagePolicy: FallbackToLogsOnError
                 # Istio sends HTTP probes to its proxy, which may start only after this probe has passed.
-                # The port must be that of the first --listen.
+                # The port must be that of a --listen.
                 startupProbe:
                   exec: {command: [/sizegate, top, --once, ":5672"]}
                   periodSeconds: 1

@@ -31,7 +31,7 @@ spec:
               containerPort: 9090
           terminationMessagePolicy: FallbackToLogsOnError
           # Istio sends HTTP probes to its proxy, which may start only after this probe has passed.
-          # The port must be that of the first --listen.
+          # The port must be that of a --listen.
           startupProbe:
             exec: {command: [/sizegate, top, --once, ":1883"]}
             periodSeconds: 1

@@ -87,7 +87,8 @@ impl<S: Socket> Sizing<'_, S> {
     }
 }
 
-#[cfg(all(test, target_os = "linux", not(portable)))]
+#[cfg(test)]
+#[cfg(all(target_os = "linux", not(portable)))]
 mod tests {
     use std::sync::atomic::Ordering::Relaxed;
 
