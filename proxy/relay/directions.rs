@@ -132,11 +132,6 @@ impl<S: Socket> Directions<S> {
         self.of(side).source().abandon();
     }
 
-    /// Whether the broker's host has all bytes that were forwarded to it.
-    pub(super) fn has_reached_broker(&self, closing: &Closing) -> bool {
-        !self.forwarders.client.has_output() && self.unsent_to_broker(closing) == 0
-    }
-
     /// Whether the client has ever sent a message.
     pub(super) fn has_published(&self) -> bool {
         self.has_published

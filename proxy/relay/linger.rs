@@ -9,7 +9,10 @@ use std::time::Duration;
 use gate::{Meter, Reason, Side};
 use tokio::time::Instant;
 
-use super::closing::{ClosingEvent, Dismissal, DismissalStep, EndCause, LastOutput, StreamState};
+use super::closing::{
+    Closing, ClosingEvent, Dismissal, DismissalStep, EndCause, LastOutput, StreamState,
+};
+use super::directions::Directions;
 use super::parts::ConnectionParts;
 use super::timers::Deadline;
 use crate::transport::Socket;
@@ -76,6 +79,16 @@ impl Linger {
         });
     }
 
+    /// Whether the broker is no longer read, and had been sent all of the client's bytes at the last look.
+    pub(super) fn is_done_with_broker<S: Socket>(
+        &self,
+        closing: &Closing,
+        directions: &Directions<S>,
+    ) -> bool {
+        let [from_client, _] = directions.both();
+        !closing.discards(Side::Broker) && !from_client.has_output() && self.last_unsent == 0
+    }
+
     /// `--linger` begins again whenever the broker has read some of the bytes in its socket.
     fn check_unsent<S: Socket>(&mut self, parts: &mut ConnectionParts<'_, S>, now: Instant) {
         if parts.timers.get(Deadline::Unsent).is_some() {
@@ -100,10 +113,9 @@ impl Linger {
         parts: &mut ConnectionParts<'_, S>,
         now: Instant,
     ) {
-        if parts.closing.discards(Side::Broker)
+        if !self.is_done_with_broker(parts.closing, parts.directions)
             || parts.directions.has_published()
             || parts.gate.drop_facts().is_acknowledging
-            || !parts.directions.has_reached_broker(parts.closing)
         {
             return;
         }

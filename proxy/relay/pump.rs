@@ -198,8 +198,9 @@ impl<S: Socket> Pump<S> {
         lost += self.directions.unsent_to_broker(&self.closing);
         let mut is_whole = self.closing.is_whole() || self.gate.info().phase == Phase::Unidentified;
         // A broker that is no longer read cannot answer its close.
-        is_whole |= !self.closing.discards(Side::Broker)
-            && self.directions.has_reached_broker(&self.closing);
+        if let Some(linger) = &self.linger {
+            is_whole |= linger.is_done_with_broker(&self.closing, &self.directions);
+        }
 
         let ending = self.closing.ending();
         if let Some(pacer) = self.directions.pacer() {
