@@ -83,8 +83,12 @@ pub(crate) fn report_notice(
                 ..*fields
             };
             let error = &*bounded(why);
-            connection_line!(warn, fields, error, "{}", ProblemKind::BrokerRefusedLogin);
-            services.traffic.problems().add_refused_login(fields, error);
+            let kind = ProblemKind::BrokerRefusedLogin;
+            if services.traffic.problems().add_refused_login(fields, error) {
+                connection_line!(warn, fields, error, "{kind}");
+            } else {
+                connection_line!(debug, fields, error, "{kind}");
+            }
         }
         Notice::Blocked(why) => {
             state.blocked = Some(Box::new(BlockedConnection::new(why, services, fields)));

@@ -432,7 +432,10 @@ impl ListedClients {
     fn claim(&self, listed: &ListedClient) -> Claim {
         let counted = self.loads(listed).total();
         let weight = listed.handicap.plus(counted);
+        let counters = self.counters.get(listed.index);
+        let [largest_sent, _] = counters.map_or([0; 2], |it| lock(&it.peaks).sizes());
         Claim {
+            largest_sent,
             has_departed: listed
                 .presence
                 .as_deref()

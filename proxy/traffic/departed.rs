@@ -5,6 +5,9 @@
 
 use std::cmp::Reverse;
 
+use gate::Direction;
+
+use super::MAX_UNSAMPLED;
 use super::weight::{MIN_MESSAGES, Weight};
 use crate::names::ClientKey;
 
@@ -15,6 +18,8 @@ pub(super) struct SpareRows {
     clients: Vec<ClientKey>,
     /// A row that has since grown beyond this is heavy.
     heavy: Weight,
+    /// So is one that has sent a larger message than this, because `plan` must name its sender.
+    large_size: u64,
     /// In this second; at most [`MAX_SEARCHES`].
     searches: u8,
 }
@@ -26,6 +31,7 @@ pub(super) struct Claim {
     pub(super) weight: Weight,
     /// The part of its weight that is no estimate.
     pub(super) proven: Weight,
+    pub(super) largest_sent: u64,
 }
 
 impl SpareRows {
@@ -49,6 +55,14 @@ impl SpareRows {
             bytes: bar(|weight| weight.bytes),
             messages: bar(|weight| weight.messages).max(MIN_MESSAGES),
         };
+        let mut sizes = Vec::from_iter(
+            rows.iter()
+                .map(|(_, claim)| Reverse(claim.has_departed.then_some(claim.largest_sent))),
+        );
+        let (_, Reverse(size), _) = sizes.select_nth_unstable(MAX_HEAVY);
+        self.large_size = size
+            .unwrap_or(0)
+            .max(*MAX_UNSAMPLED.of(Direction::ToBroker));
         self.searches = self.searches.saturating_add(1);
 
         rows.retain(|(_, claim)| self.is_spare(claim));
@@ -75,11 +89,14 @@ impl SpareRows {
     }
 
     fn is_spare(&self, claim: &Claim) -> bool {
-        claim.has_departed && !claim.proven.exceeds(self.heavy)
+        claim.has_departed
+            && !claim.proven.exceeds(self.heavy)
+            && claim.largest_sent <= self.large_size
     }
 }
 
-/// A departed client keeps its row if it is among this many with the most bytes, or with the most messages.
+/// A departed client keeps its row if it is among this many with the most bytes or the most messages, or among
+/// this many departed ones with the largest messages.
 const MAX_HEAVY: usize = 64;
 const MAX_FOUND: usize = 128;
 const MAX_SEARCHES: u8 = 16;

@@ -26,7 +26,7 @@ struct Problem {
     report: ProblemReport,
     /// When it last happened.
     at: Instant,
-    /// When the list last logged it. The other kinds are logged where they happen.
+    /// When a warning was last due. Most kinds ignore this, and are logged each time.
     logged_at: Option<Instant>,
 }
 
@@ -38,6 +38,13 @@ impl Problem {
             at: Instant::now(),
             logged_at: None,
         }
+    }
+
+    /// Whether a warning is due, given the time of the last one. If so, it counts as logged.
+    fn take_warning(&mut self, last: Option<Instant>) -> bool {
+        let recent = last.filter(|&at| self.at < at + WARNING_INTERVAL);
+        self.logged_at = recent.or(Some(self.at));
+        recent.is_none()
     }
 
     /// Whether it concerns the configuration, and so does not pass by itself.
@@ -112,7 +119,8 @@ impl ProblemList {
     }
 
     /// Records a login that the broker has refused. Its text has the claimed name, so that each view shows that.
-    pub(crate) fn add_refused_login(&self, fields: &ConnectionFields<'_>, why: &str) {
+    /// Returns whether a warning is due.
+    pub(crate) fn add_refused_login(&self, fields: &ConnectionFields<'_>, why: &str) -> bool {
         let [.., claimed] = names(fields);
         let claimed_name = claimed.filter(|name| !name.is_empty()).map(String::from);
         let text = match &claimed_name {
@@ -124,7 +132,7 @@ impl ProblemList {
             claimed_name,
             ..ProblemReport::of_client(&BrokerRefusedLogin, fields, &text)
         };
-        self.count(BrokerRefusedLogin, problem);
+        self.count(BrokerRefusedLogin, problem)
     }
 
     /// Records messages that have arrived on a channel or link that sizegate had closed.
@@ -168,17 +176,26 @@ impl ProblemList {
         });
     }
 
-    fn count(&self, kind: ProblemKind, mut problem: ProblemReport) {
+    /// Returns whether a warning is due. A problem inherits that from the one that it pushes out, so ever new names
+    /// do not fill the log either.
+    fn count(&self, kind: ProblemKind, mut report: ProblemReport) -> bool {
         let mut list = self.current();
         let is_of_kind = |known: &Problem| known.report.is(&kind);
-        if let Some(at) = list.iter().position(|known| known.report.is_like(&problem)) {
-            problem.count += list.remove(at).report.count;
+        let mut logged_at = None;
+        if let Some(at) = list.iter().position(|known| known.report.is_like(&report)) {
+            let earlier = list.remove(at);
+            report.count += earlier.report.count;
+            logged_at = earlier.logged_at;
         } else if list.iter().filter(|known| is_of_kind(known)).count() >= MAX_OF_KIND
             && let Some(oldest) = list.iter().position(is_of_kind)
         {
-            list.remove(oldest);
+            logged_at = list.remove(oldest).logged_at;
         }
-        list.push(Problem::new(kind, problem));
+
+        let mut problem = Problem::new(kind, report);
+        let is_due = problem.take_warning(logged_at);
+        list.push(problem);
+        is_due
     }
 
     /// Records a remote client that the broker has accepted as `guest` because it saw a loopback address, and logs
@@ -192,15 +209,13 @@ impl ProblemList {
             },
         );
         let mut list = self.current();
+        let mut logged_at = None;
         if let Some(at) = list.iter().position(|known| known.kind == RemoteGuest) {
             let earlier = list.remove(at);
             guest.report.count += earlier.report.count;
-            guest.logged_at = earlier
-                .logged_at
-                .filter(|&at| guest.at < at + WARNING_INTERVAL);
+            logged_at = earlier.logged_at;
         }
-        let is_due = guest.logged_at.is_none();
-        guest.logged_at.get_or_insert(guest.at);
+        let is_due = guest.take_warning(logged_at);
         list.push(guest);
         drop(list);
         if is_due {

@@ -15,7 +15,7 @@ const SENDERS = [
   ["shop2:one", "pump", "flow/small", 100],
   ["iot:sensor", "sensor-0701", "dump", 70_000],
   ["iot:sensor", "sensor-0702", "dump", 70_000],
-  ["iot:sensor", "sensor-0800", "state", 100],
+  ["iot:sensor", "sensor-0800", "state/user:75", 100],
 ];
 const FLAGS = [
   "--mqtt-vhost=username", "--max-message-size=64Ki", "--limit=vhost:shop=8Ki", "--rate=user:one=900msg/s", "--group=shop2/pumps=one",
@@ -41,6 +41,8 @@ const CASES = {
   "user:app, vhost:s*p": "app till new limit",
   "user:app": "app media till Tür new video limit",
   "vhost:shop=8Ki": "limit",
+  "vhost:shop=": "limit",
+  "user:7": "sensor 0800 state",
   "sensor-07*": "sensor 0701 0702 dump several",
   "client:*-0*01": "sensor 0701 dump several",
   "0800": "sensor 0800 state",

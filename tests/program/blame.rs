@@ -105,7 +105,7 @@ fn a_refused_login_has_its_claimed_name_and_its_address() {
         &json!({"kind": "broker refused login", "claimed_name": "mallory", "client": null, "peer": "127.0.0.1", "count": 3}),
     );
     assert_eq!(
-        site.sidecar.nth_line("broker refused login", 3)["error"],
+        site.sidecar.nth_line("broker refused login", 1)["error"],
         "return code 5 (not authorized)"
     );
 
@@ -122,6 +122,11 @@ fn a_refused_login_has_its_claimed_name_and_its_address() {
         &site,
         "problems",
         &json!({"text": "as eve: connection closed without an answer"}),
+    );
+    assert_eq!(
+        site.sidecar.nth_line("broker refused login", 2)["claimed_name"],
+        "eve",
+        "repeats are no warnings"
     );
 }
 

@@ -24,7 +24,7 @@ async fn connections_are_reset_without_an_allocation_while_the_use_is_over_the_l
         (SocketStream::Plain(listener.accept().await.unwrap().0), far)
     };
     let (mut relays, mut peers) = (Vec::new(), Vec::new());
-    let connect = Connect::new(V311, "c").encode();
+    let connect = Connect::new(V311, "").encode();
     for _ in 0..40 {
         let ((near_client, mut client), (near_broker, broker)) = (pair().await, pair().await);
         let mut task = Box::pin(relay(&shared, near_client, dial_once(near_broker)));

@@ -288,7 +288,10 @@ impl Rows<'_> {
     /// The figures of a user or a client that has no row in the tables of traffic.
     fn without_messages(&self, returning: &Returning) -> Usage {
         let observed = self.0.observed;
-        let mut usage = Usage::default();
+        let mut usage = Usage {
+            busiest: Some(Busiest::default()),
+            ..Usage::default()
+        };
         usage.peaks.add(&Sighting::of(&returning.note));
         usage.recent.logins = Some(returning.figures);
         usage.recent.is_partial =

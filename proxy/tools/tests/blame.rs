@@ -54,6 +54,20 @@ fn departed_clients_give_way_first_unless_they_are_heavy() {
     }
 }
 
+#[test]
+fn a_departed_sender_of_a_large_message_outlasts_small_newcomers() {
+    let mut site = TestSite::new("");
+    add_fleet(&mut site, "camera", 70, 60_000);
+    send_and_leave(&mut site, "backup", "nightly", &[50_000]);
+    add_fleet(&mut site, "sensor", 450, 10);
+
+    let report = site.report();
+    assert_eq!(
+        row(&report.by_client, "backup nightly").connections,
+        Some(0)
+    );
+}
+
 #[tokio::test(start_paused = true)]
 async fn sorting_finds_a_reconnect_loop_without_messages_beside_a_full_table() {
     let mut site = TestSite::new("");

@@ -130,6 +130,10 @@ fn matches(selector: &str, term: &str) -> bool {
     let pattern = match split_selector(selector) {
         None if value.contains(selector) => return true,
         None => selector,
+        // A name such as `user:7`, or the start of a pasted rule.
+        Some(_) if value.contains(selector) && (kind != "TEXT" || selector.contains('=')) => {
+            return true;
+        }
         Some((wanted, pattern)) if wanted == kind => pattern,
         // It may be a pasted rule with its size.
         Some(_) => return value.ends_with(selector),

@@ -17,7 +17,8 @@ export function matchesTerm(selector, term) {
   const kind = term.slice(0, term.indexOf(":")).toUpperCase();
   const value = term.slice(kind.length + 1).toUpperCase();
   const [, wanted, rest] = SELECTOR.exec(selector) ?? [];
-  if (!wanted && value.includes(selector)) return true;
+  // A selector may also be a name such as `user:7`, or the start of a pasted rule.
+  if (value.includes(selector) && (!wanted || kind !== "TEXT" || selector.includes("="))) return true;
   // It may be a pasted rule with its size.
   if (wanted && wanted !== kind) return value.endsWith(selector);
 
