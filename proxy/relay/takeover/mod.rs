@@ -39,6 +39,9 @@ pub(super) struct Takeover {
     last_forwarded: Option<Instant>,
     /// Whether that time is the one of the CONNACK, which shows that the broker is reading.
     is_answered: bool,
+    /// Whether it has waited so long that the logins of its client are queueing up. It then gives way at its CONNACK,
+    /// because at [`MAX_WAIT`] they would overtake each other.
+    is_late: bool,
 }
 
 impl Takeover {
@@ -60,7 +63,8 @@ impl Takeover {
         let (registration, unaccepted) = registry.register(claim, password, task);
 
         // The wait is a part of `--connect-timeout`, and must leave time for the dial.
-        let deadline = Instant::now() + MAX_WAIT.min(shared.flags.connect_timeout / 2);
+        let began = Instant::now();
+        let deadline = began + MAX_WAIT.min(shared.flags.connect_timeout / 2);
         for release in [unaccepted, registration.ask(client)].into_iter().flatten() {
             record.reached(Milestone::AwaitingOldConnection, Some(gate));
             // Most logins do not wait, so their task reserves no space for the timers.
@@ -83,6 +87,7 @@ impl Takeover {
             client,
             last_forwarded: None,
             is_answered: false,
+            is_late: began.elapsed() > 2 * MIN_SILENCE,
         })
     }
 
@@ -169,7 +174,11 @@ impl Takeover {
         // Further bytes may be in the network, or in the broker's socket. Some systems report only zeros.
         let status = client.status();
         let silence = MIN_SILENCE + 2 * status.round_trip;
-        let read_time = if self.is_answered { READ_TIME } else { silence };
+        let read_time = match (self.is_answered, self.is_late) {
+            (false, _) => silence,
+            (true, false) => READ_TIME,
+            (true, true) => Duration::ZERO,
+        };
         status.received > 0 && status.since_data < silence
             || now < self.last_forwarded.unwrap_or(now) + read_time
     }
@@ -186,8 +195,7 @@ pub(super) async fn drain_grace(shared: &Relay) {
 const MAX_WAIT: Duration = Duration::from_secs(2);
 /// After this and two round trips, no further bytes are expected. Linux resends a lost segment after about 200 ms.
 const MIN_SILENCE: Duration = Duration::from_millis(250);
-/// The time for the few bytes that were sent with a CONNECT. With a longer one, logins that follow each other quickly
-/// would queue up.
+/// The time for the few bytes that were sent with a CONNECT.
 const READ_TIME: Duration = Duration::from_millis(40);
 /// The time between two looks at the sockets while a login waits.
 const LOOK_PAUSE: Duration = Duration::from_millis(20);

@@ -156,6 +156,19 @@ async fn a_login_that_has_waited_passes_little_of_that_on() {
     assert!(site.log_in(&DEVICE).await < SECOND / 10);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_login_that_has_waited_long_gives_way_at_its_connack() {
+    let mut site = Site::start().await;
+    site.stall();
+    let mut second = site.connect(&DEVICE, BROKER_IS_UP).await;
+    site.wait(&mut second, 3 * SECOND).await.unwrap();
+    second.broker.send(CONNACK_V5);
+    second.run(2 * TICK).await;
+
+    site.old = second;
+    assert!(site.log_in(&DEVICE).await < AT_ONCE);
+}
+
 /// A sizegate with one connection that its broker has accepted, and that has been silent for a second.
 struct Site {
     shared: Arc<Relay>,
