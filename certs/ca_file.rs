@@ -72,6 +72,7 @@ impl CaFile {
             listed: HashSet::new(),
             revoked,
         };
+
         let mut seen = HashSet::new();
         for (der, position) in certificates.iter().zip(1..) {
             let fingerprint = Fingerprint::of([&der[..]]);
@@ -79,6 +80,7 @@ impl CaFile {
             else {
                 continue;
             };
+
             file.listed.extend(is_root(&parsed).then_some(fingerprint));
             let namesakes = file.by_subject.entry(parsed.subject.to_vec()).or_default();
             match purpose.check_ca(&parsed) {
@@ -91,6 +93,7 @@ impl CaFile {
                 parents: Vec::new(),
             });
         }
+
         let parents = Vec::from_iter(file.entries.iter().map(|it| file.parents(&it.parsed())));
         for (entry, parents) in file.entries.iter_mut().zip(parents) {
             entry.parents = parents;
@@ -151,8 +154,10 @@ impl CaFile {
         } else if visited.contains(&entry.position) || visited.len() > MAX_DEPTH {
             return Err(CaFault::NoRoot);
         }
+
         below.cas += usize::from(!ca.is_self_issued());
         let visited = [visited, &[entry.position]].concat();
+
         let mut result = Ok(());
         for parent in &entry.parents {
             result = match self
@@ -240,6 +245,7 @@ impl CaFile {
         ) {
             return;
         }
+
         // A root is of no use without the intermediate CA below it, so a chain begins at its lowest entry.
         let cas = self
             .entries
@@ -254,6 +260,7 @@ impl CaFile {
             .iter()
             .enumerate()
             .filter(|(index, _)| !issuers.contains(index));
+
         let mut chains = Vec::from_iter(lowest.filter_map(|(_, entry)| self.chain_dates(entry)));
         chains.sort_by_key(|&(_, not_after)| not_after);
         let valid = chains

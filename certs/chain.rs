@@ -99,6 +99,7 @@ impl CertifiedPeer<'_> {
         let (mut issuer, mut cas) = (entry.parsed(), 0);
         // Name constraints do not apply to a CA that only renews its own key (RFC 5280 §6.1.3).
         let mut constrained = vec![self.parsed];
+
         for ca in sent.iter().rev() {
             let ca = parse(ca)?;
             self.file.purpose().check_ca(&ca)?;
@@ -111,6 +112,7 @@ impl CertifiedPeer<'_> {
             constrained.extend((!ca.is_self_issued()).then_some(ca));
             issuer = ca;
         }
+
         let obeys = &|above: &Entry| {
             let ca = above.parsed();
             allows_common_names(&ca, &self.parsed)
@@ -126,6 +128,7 @@ impl CertifiedPeer<'_> {
                         || self.ask_webpki(&[anchor], &sent, None, None).is_ok()
                 })
         };
+
         self.file
             .check(entry, Below { cas, obeys }, &[], self.now)?;
         self.check_not_revoked(&issuer)

@@ -185,6 +185,7 @@ impl ConfigSource for BrokerSource {
             RevocationLists::default(),
         ));
         let is_old = self.files.trust != TrustedCas::System && has_old_root(&entries);
+
         let builder = ClientConfig::builder_with_provider(provider())
             .with_protocol_versions(versions(self.files.min_version))
             .expect("the provider has cipher suites for each version")
@@ -200,12 +201,14 @@ impl ConfigSource for BrokerSource {
                 config
             }
         };
+
         let chains = identity.iter().chain(issuer);
         let issuer_lifetimes = Vec::from_iter(
             chains.filter_map(|it| it.issuer_lifetime(CertificateRole::UpstreamClient)),
         );
         let (issuer, lifetime) = issuer.as_ref().map(Issuer::load).transpose()?.unzip();
         lifetimes.extend(lifetime);
+
         Ok(CurrentConfig {
             config: Arc::new(LoadedBroker {
                 tls: Arc::new(config),

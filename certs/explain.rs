@@ -17,6 +17,7 @@ pub fn explain(error: &Error) -> String {
 
 pub(crate) fn certificate(error: &CertificateError) -> String {
     use CertificateError as E;
+
     let text = match error {
         E::UnknownIssuer => "unknown issuer; add its CA to the CA file",
         E::Revoked => "it is revoked",
@@ -68,6 +69,7 @@ pub(crate) fn certificate(error: &CertificateError) -> String {
         },
         _ => return words(&error.to_string()),
     };
+
     text.to_owned()
 }
 

@@ -112,6 +112,7 @@ impl IdentityFiles {
         let own = chain.get(..1).unwrap_or_default();
         let lifetime = Lifetime::of(role, &self.cert, own)?;
         let key = self.key.key()?;
+
         if let Some(Ok(own)) = own.first().map(|own| ParsedCertificate::from_der(own))
             && !matches!(own.version, 1 | 3)
         {
@@ -120,12 +121,14 @@ impl IdentityFiles {
                 version: own.version,
             });
         }
+
         let key = provider().key_provider.load_private_key(key).map_err(|_| {
             TlsFileError::UnusableKey {
                 file: self.key.path().to_owned(),
             }
         })?;
         let pair = CertifiedKey::new(chain, key);
+
         match keys_match(&pair) {
             Ok(()) => Ok((pair, lifetime)),
             Err(rustls::Error::InvalidCertificate(reason)) => {

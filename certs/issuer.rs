@@ -41,6 +41,7 @@ impl Issuer {
     pub(crate) fn load(files: &IdentityFiles) -> Result<(Self, Lifetime), TlsFileError> {
         let (pair, lifetime) = files.load_pair(CertificateRole::UpstreamClient)?;
         let unsuitable = |why| TlsFileError::unsuitable(&lifetime.file, why);
+
         let own = pair
             .cert
             .first()
@@ -48,10 +49,12 @@ impl Issuer {
         let own = own.filter(ParsedCertificate::signs_certificates).ok_or_else(|| {
             unsuitable("the first certificate is not a CA; it needs basicConstraints=CA:TRUE, and keyCertSign in its keyUsage")
         })?;
+
         let (signer, algorithm) = ALGORITHMS
             .into_iter()
             .find_map(|(scheme, algorithm)| Some((pair.key.choose_scheme(&[scheme])?, algorithm)))
             .ok_or_else(|| unsuitable("its key cannot sign certificates; use ECDSA P-256"))?;
+
         let intermediates = pair
             .cert
             .iter()

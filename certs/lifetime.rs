@@ -63,6 +63,7 @@ impl Lifetime {
             not_before: SystemTime::UNIX_EPOCH,
             not_after: SystemTime::UNIX_EPOCH,
         };
+
         for (before, certificate) in certificates.iter().enumerate() {
             let (not_before, not_after) = ParsedCertificate::from_der(certificate)
                 .and_then(|certificate| certificate.validity())
@@ -71,11 +72,13 @@ impl Lifetime {
                     position: before + 1,
                     reason: CertificateError::BadEncoding,
                 })?;
+
             lifetime.not_before = lifetime.not_before.max(not_before);
             if before == 0 || not_after < lifetime.not_after {
                 lifetime.not_after = not_after;
             }
         }
+
         Ok(lifetime)
     }
 

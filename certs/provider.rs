@@ -68,6 +68,7 @@ pub(crate) fn check_signed(
                 .collect(),
         });
     }
+
     match algorithms.any(|it| verifies(*it, ca, signed.message, signature)) {
         true => Ok(()),
         false => Err(CertificateError::BadSignature),

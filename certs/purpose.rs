@@ -142,9 +142,11 @@ pub(crate) fn allows_common_names(ca: &ParsedCertificate<'_>, own: &ParsedCertif
                 .chars()
                 .all(|c| c.is_ascii_alphanumeric() || "-_".contains(c))
     };
+
     let names = common_names(own.subject).flatten();
     let mut hosts = names.filter(|it| it.contains('.') && it.split('.').all(is_label));
     let [permitted, excluded] = ca.domains();
+
     own.has_dns_name()
         || hosts.all(|host| {
             let host = host.as_bytes().to_ascii_lowercase();

@@ -30,6 +30,7 @@ impl UnexpectedContents {
             [0x30, 0x82, ..] => return Self::Der,
             _ => {}
         }
+
         let mut labels: Vec<String> = Vec::new();
         for label in labels_of(bytes) {
             if labels.len() < MOST_LABELS && !labels.iter().any(|known| known == label) {
@@ -39,6 +40,7 @@ impl UnexpectedContents {
         if !labels.is_empty() {
             return Self::Sections(labels);
         }
+
         let displaced = lines_of(bytes)
             .filter(|line| !line.starts_with(BEGIN))
             .any(|line| line.windows(BEGIN.len()).any(|window| window == BEGIN));

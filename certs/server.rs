@@ -197,10 +197,12 @@ impl ConfigSource for ListenerSource {
         let (pair, lifetime) = identity.load(CertificateRole::Server)?;
         let mut lifetimes = vec![lifetime];
         let certificate = identity.certificates()?.swap_remove(0);
+
         // Version 1 has a warning of its own.
         let has_no_name = ParsedCertificate::from_der(&certificate)
             .is_ok_and(|it| it.version > 1 && it.extension(ALTERNATIVE_NAMES).is_none());
         let mut caveats = Vec::from_iter(has_no_name.then_some(Caveat::NoAlternativeName));
+
         let builder = ServerConfig::builder_with_provider(provider())
             .with_protocol_versions(versions(self.files.min_version))
             .expect("the provider has cipher suites for each version");
@@ -222,17 +224,20 @@ impl ConfigSource for ListenerSource {
                         .flat_map(|it| cas.revoked().lifetimes(it, cas)),
                 );
                 let verifier = ClientVerifier::new(Arc::clone(cas), self.client_auth);
+
                 let is_overdue = lists.iter().any(|it| it.not_after < SystemTime::now());
                 caveats.extend(is_overdue.then_some(Caveat::OverdueRevocationList));
                 caveats.extend(has_old_root(&entries).then_some(Caveat::OldClientCa));
                 builder.with_client_cert_verifier(Arc::new(verifier))
             }
         };
+
         let mut config = builder.with_cert_resolver(pair);
         config.max_fragment_size = self
             .options
             .max_record
             .map(|it| it.saturating_sub(ENCRYPTION));
+
         // Sessions are stored in tickets, which take no memory here. The ticket keys are part of this
         // configuration, so a reload invalidates the tickets.
         config.session_storage = Arc::new(NoServerSessionStorage {});
@@ -244,6 +249,7 @@ impl ConfigSource for ListenerSource {
             Some(ticketer) => config.ticketer = ticketer,
             None => config.send_tls13_tickets = 0,
         }
+
         Ok(CurrentConfig {
             config: Arc::new(LoadedListener {
                 tls: Arc::new(config),

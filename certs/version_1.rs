@@ -79,6 +79,7 @@ impl<'a> Version1<'a> {
         if file.lists(self.der) {
             return file.revoked().check(&self.parsed, &self.parsed);
         }
+
         let mut sent = sent
             .iter()
             .flat_map(|it| ParsedCertificate::from_der(it.as_ref()));
@@ -86,6 +87,7 @@ impl<'a> Version1<'a> {
             true => Version1Fault::Indirect.into(),
             false => CertificateError::UnknownIssuer,
         };
+
         // A renewed CA has several entries. The fault of one that has signed says more than that another has not.
         let mut refusal = None;
         for entry in file.named(self.parsed.issuer).take(MAX_NAMESAKES) {
@@ -97,6 +99,7 @@ impl<'a> Version1<'a> {
                 Err(error) => unsigned = error,
             }
         }
+
         Err(refusal.unwrap_or(unsigned))
     }
 

@@ -18,6 +18,7 @@ pub(crate) fn carry_out(argv: &[OsString]) -> Result<Option<Setup>, EarlyExit> {
     let words: Vec<_> = argv.iter().skip(1).map(|it| it.to_string_lossy()).collect();
     let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
     let is_command = |name: &str| Command::COMMANDS.iter().any(|it| it.name == name);
+
     let (name, words) = match words[..] {
         // `explain` takes the flags of the proxy, which argh does not know.
         ["explain", ..] => {
@@ -33,6 +34,7 @@ pub(crate) fn carry_out(argv: &[OsString]) -> Result<Option<Setup>, EarlyExit> {
         },
         [] => return configure(argv).map(Some),
     };
+
     match parse(name, words)? {
         Command::Top(args) => tools::top::show(&args)?,
         Command::Suggest(args) => suggest(&args)?,
@@ -74,6 +76,7 @@ fn suggest(args: &SuggestArgs) -> Result<(), EarlyExit> {
             )]));
         }
     };
+
     // The output is usually redirected, so its reader would miss these. They are comments, because a
     // terminal such as that of `docker exec -t` mixes both streams.
     for remark in remarks {

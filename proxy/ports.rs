@@ -56,6 +56,7 @@ impl ClientPorts {
             routes: Vec::new(),
             closable: Vec::new(),
         };
+
         let outgoing = Arc::new(OwnConnections::default());
         for (listener, bound) in listeners.iter().zip(bound) {
             let route = Arc::new(route(flags, listener, &ports.listen, &outgoing));
@@ -69,6 +70,7 @@ impl ClientPorts {
             ports.routes.push(Arc::clone(&route));
             ports.closable.extend(bound.closable.zip(Some(route)));
         }
+
         Ok(ports)
     }
 }

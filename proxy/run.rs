@@ -63,6 +63,7 @@ impl Sidecar {
             warn!(flag, hint, "flag deprecated");
         }
         Warning::log(&declaration.warnings);
+
         descriptors::raise_limit();
         let container = Container::find();
         let cost = client_cost(&listeners);
@@ -76,6 +77,7 @@ impl Sidecar {
             }
             None => Memory::unlimited(budget),
         };
+
         let ports = ClientPorts::open(&flags, &listeners)?;
         let listen = ports.listen;
         let open_one = |flag, address: Option<SocketAddr>| {
@@ -86,6 +88,7 @@ impl Sidecar {
         let (live_listener, live) = open_one("--live", flags.live.address())?;
         let top_listener = live::socket::bind(&join(listen.iter().take(1)))
             .inspect_err(|error| info!(%error, "sizegate top unavailable"));
+
         let mut clients: Vec<Arc<ListenerTls>> = Vec::new();
         for tls in listeners.iter().filter_map(|it| it.tls.clone()) {
             if !clients.iter().any(|known| Arc::ptr_eq(known, &tls)) {
@@ -98,12 +101,14 @@ impl Sidecar {
             limits: setup.limits_file,
             interval: Some(flags.reload_interval).filter(|it| !it.is_zero()),
         };
+
         let has_issuer = setup.settings.policy.has_issuer();
         let services = Arc::new(Services {
             memory: Arc::new(memory),
             named_addresses: Arc::new(NamedAddresses::beside(listen.clone())),
             ..Services::for_settings(SharedSettings::new(setup.settings))?
         });
+
         let (brokers, timeout) = (&services.brokers, flags.connect_timeout);
         let destinations = listeners.iter().map(|it| it.destination.clone());
         let has_chosen_drain = declaration.line.has("--drain-timeout");
@@ -116,6 +121,7 @@ impl Sidecar {
             blind_upstreams: blind_to_certificates(&listeners),
             default_drain: (!has_chosen_drain).then_some(flags.drain_timeout),
         };
+
         Ok(Self {
             listen,
             admin,
@@ -188,6 +194,7 @@ impl Sidecar {
         let (mut signals, reload_signal) = Signals::take().map_err(RunError::Signals)?;
         let lifecycle = &shared.services.lifecycle;
         let services = || Arc::clone(&shared.services);
+
         spawn(shared, self.files.run(reload_signal, services()));
         spawn(shared, telemetry::log_every_second(services()));
         if let Some(state) = state.clone() {
@@ -196,6 +203,7 @@ impl Sidecar {
         if let Some(limit) = self.memory_limit {
             spawn(shared, limit.run(services()));
         }
+
         let brokers = Arc::clone(&self.site.probes);
         spawn(shared, Arc::clone(&brokers).keep_current());
         spawn(shared, Arc::clone(&brokers).look_for_restarts());
@@ -206,6 +214,7 @@ impl Sidecar {
             let draining = lifecycle.draining.clone();
             spawn(shared, draining.run_until_cancelled_owned(watch.run()));
         }
+
         if let Some(socket) = self.admin_listener {
             let listener = TcpListener::from_std(socket).map_err(RunError::Runtime)?;
             let services = services();
@@ -227,6 +236,7 @@ impl Sidecar {
                 answers.await
             });
         }
+
         let upstream = sockets.iter().map(|socket| &socket.route.destination);
         info!(
             listen = join(self.listen.iter()),
@@ -238,6 +248,7 @@ impl Sidecar {
             "listening"
         );
         on_ready();
+
         let times = DrainTimes {
             spread: shared.flags.drain_timeout,
             linger: shared.flags.linger,
@@ -248,6 +259,7 @@ impl Sidecar {
         }
         let second_signal = signals.stop();
         let outcome = drain(lifecycle, &shared.services, times, second_signal).await;
+
         if let Some(state) = state {
             // In a task, the panic for a thread that cannot start does not change the exit code.
             _ = tokio::spawn(state.save_at_stop()).await;
@@ -263,6 +275,7 @@ impl Sidecar {
 async fn serve(sockets: Vec<ListeningSocket>, shared: &Arc<Relay>) -> Result<(), RunError> {
     let lifecycle = &shared.services.lifecycle;
     let time_share = Arc::new(TimeShare::default());
+
     for listening in sockets {
         let route = listening.route;
         let has_tls = route.incoming.tls.is_some() || route.tls.is_some();
@@ -281,8 +294,10 @@ async fn serve(sockets: Vec<ListeningSocket>, shared: &Arc<Relay>) -> Result<(),
             spawn(shared, accepting);
         }
     }
+
     spawn(shared, time_share.run());
     spawn(shared, return_freed_memory());
+
     lifecycle.draining.cancelled().await;
     lifecycle.connections.wait().await;
     Ok(())

@@ -76,6 +76,7 @@ pub fn common_content(input: &[u8]) -> Option<Common<'_>> {
     let (channel, payload, rest) = frame(FrameType::Method, input)?;
     let method = method(payload)?;
     let method_len = FrameHeader::EMPTY_FRAME_LEN + payload.len();
+
     let (its, header, rest) = frame(FrameType::Header, rest)?;
     let &[
         _,
@@ -100,12 +101,14 @@ pub fn common_content(input: &[u8]) -> Option<Common<'_>> {
     if its != channel {
         return None;
     }
+
     if body_size > 0 {
         let (its, body, _) = frame(FrameType::Body, rest)?;
         if its != channel || body.len() != body_size {
             return None;
         }
     }
+
     Some(Common {
         channel,
         method,
@@ -136,6 +139,7 @@ fn method(payload: &[u8]) -> Option<CommonMethod<'_>> {
     let &[0, CLASS, 0, number, ref arguments @ ..] = payload else {
         return None;
     };
+
     if u16::from(number) == MethodId::BASIC_PUBLISH.method {
         let (_, rest) = arguments.split_at_checked(2)?;
         let (exchange, rest) = shortstr(rest)?;
@@ -150,6 +154,7 @@ fn method(payload: &[u8]) -> Option<CommonMethod<'_>> {
             immediate: bits & 0b10 != 0,
         }));
     }
+
     if u16::from(number) == MethodId::BASIC_DELIVER.method {
         let (consumer_tag, rest) = shortstr(arguments)?;
         let (tag, rest) = rest.split_first_chunk()?;
@@ -164,6 +169,7 @@ fn method(payload: &[u8]) -> Option<CommonMethod<'_>> {
             routing_key,
         }));
     }
+
     None
 }
 

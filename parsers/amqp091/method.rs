@@ -147,10 +147,12 @@ pub fn method<'a>(
             what: Fault::MethodTooShort,
         });
     };
+
     let id = MethodId::of(u16::from_be_bytes([c0, c1]), u16::from_be_bytes([m0, m1]));
     if id.class != 10 {
         return of_channel(id, end, input);
     }
+
     Ok(match id.method {
         10 => Method::ConnectionStart,
         11 => Method::ConnectionStartOk(all(end, connection::start_ok(input))?),

@@ -88,6 +88,7 @@ pub fn annotations(message: &[u8]) -> Result<Parsed<Annotations<'_>>, Fault> {
             let map = None;
             return Ok(Parsed::Value(Annotations { message, at, map }));
         }
+
         let value = message.get(value_at..).unwrap_or_default();
         let end = match value_len(value)? {
             Parsed::Value(len) => value_at + len,
@@ -97,6 +98,7 @@ pub fn annotations(message: &[u8]) -> Result<Parsed<Annotations<'_>>, Fault> {
             let map = Some(map(message, value_at, end)?);
             return Ok(Parsed::Value(Annotations { message, at, map }));
         }
+
         at = end;
         least = code + 1;
     }

@@ -143,6 +143,7 @@ fn attach(fields: &[u8]) -> Field<'_, Attach<'_>> {
     let (rest, _incomplete_unsettled) = optional(any)(rest)?;
     let (rest, initial_delivery_count) = optional(uint)(rest)?;
     let (rest, max_message_size) = optional(ulong)(rest)?;
+
     let attach = Attach {
         name,
         handle: Handle(handle),

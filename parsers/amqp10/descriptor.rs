@@ -74,6 +74,7 @@ pub(super) enum Described {
 pub(super) fn descriptor(input: &[u8]) -> Result<Parsed<Described>, Fault> {
     let known = |code, value_at| Ok(Parsed::Value(Described::Known { code, value_at }));
     let unknown = Ok(Parsed::Value(Described::Unknown));
+
     let symbol = |at: usize, len: usize| {
         if !SYMBOLS.iter().any(|(_, name)| name.len() == len) {
             return unknown;
@@ -87,6 +88,7 @@ pub(super) fn descriptor(input: &[u8]) -> Result<Parsed<Described>, Fault> {
             None => unknown,
         }
     };
+
     let integer = |len: usize| {
         let end = 2 + len;
         match input.get(2..end) {
@@ -95,6 +97,7 @@ pub(super) fn descriptor(input: &[u8]) -> Result<Parsed<Described>, Fault> {
             None => Ok(Parsed::NeedMore(end)),
         }
     };
+
     match *input {
         [] | [0x00] => Ok(Parsed::NeedMore(3)),
         [0x00, 0x50..=0x55, ..] => integer(1),

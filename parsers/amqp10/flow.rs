@@ -71,6 +71,7 @@ fn flow(fields: &[u8]) -> Field<'_, Flow> {
     let (rest, available) = optional(uint)(rest)?;
     let (rest, drain) = optional(boolean)(rest)?;
     let (rest, echo) = optional(boolean)(rest)?;
+
     let flow = Flow {
         next_incoming_id,
         incoming_window,

@@ -31,6 +31,7 @@ impl Performative<'_> {
         let extended = self.head.get(FrameHeader::LEN..self.list_at)?;
         let mut fields_len = 0_usize;
         self.patched_fields(changes, |field| fields_len += field.len());
+
         let list_head = match self.head.get(self.list_at) {
             Some(&constructor) => {
                 let changed = changes.iter().map(|&(index, _)| index + 1).max();
@@ -45,12 +46,14 @@ impl Performative<'_> {
             None => return None,
         };
         let list_head = list_head.as_deref().unwrap_or_default();
+
         let head_len = self.list_at + list_head.len() + fields_len;
         let header = FrameHeader {
             size: u32::try_from(head_len.checked_add(payload_len)?).ok()?,
             channel,
             ..self.header
         };
+
         out.reserve(head_len);
         out.extend_from_slice(&header.octets());
         out.extend_from_slice(extended);

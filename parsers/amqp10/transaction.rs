@@ -38,6 +38,7 @@ pub fn transaction_request(payload: &[u8]) -> Option<TransactionRequest<'_>> {
             _ => return None,
         }
     }
+
     let (at, value) = body?;
     match described_list(value).ok()?? {
         (DECLARE, _) => Some(TransactionRequest::Declare),

@@ -73,6 +73,7 @@ fn transfer(fields: &[u8], payload_at: usize) -> Field<'_, Transfer<'_>> {
     let (rest, resume) = optional(boolean)(rest)?;
     let (rest, aborted) = optional(boolean)(rest)?;
     let (rest, batchable) = optional(boolean)(rest)?;
+
     let transfer = Transfer {
         handle: Handle(handle),
         delivery_id,
@@ -121,10 +122,12 @@ pub fn common_transfer<'a>(header: &FrameHeader, input: &'a [u8]) -> Option<Tran
         }
         _ => return None,
     };
+
     let payload_at = fields_at + fields_len;
     if payload_at > header.frame_len() {
         return None;
     }
+
     let mut fields = CommonFields {
         rest: input.get(fields_at..payload_at)?,
         count: 0,
@@ -143,6 +146,7 @@ pub fn common_transfer<'a>(header: &FrameHeader, input: &'a [u8]) -> Option<Tran
         batchable: false,
         payload_at,
     };
+
     // Most transfers end before these fields.
     if !fields.rest.is_empty() {
         fields.null()?; // rcv-settle-mode
@@ -151,6 +155,7 @@ pub fn common_transfer<'a>(header: &FrameHeader, input: &'a [u8]) -> Option<Tran
         transfer.aborted = fields.boolean()?.unwrap_or(false);
         transfer.batchable = fields.boolean()?.unwrap_or(false);
     }
+
     (fields.rest.is_empty() && fields.count == count).then_some(transfer)
 }
 

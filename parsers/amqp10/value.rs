@@ -42,6 +42,7 @@ pub(super) fn announced_len(input: &[u8]) -> Result<Parsed<usize>, Fault> {
         let Some((&constructor, data)) = rest.split_first() else {
             return Ok(Parsed::NeedMore(at.saturating_add(1)));
         };
+
         let (size_len, least) = match constructor >> 4 {
             0x0 if constructor == 0x00 => {
                 if due > DEEPEST {
@@ -64,6 +65,7 @@ pub(super) fn announced_len(input: &[u8]) -> Result<Parsed<usize>, Fault> {
             0xD | 0xF => (4, 4),
             _ => return Err(Fault::UnknownConstructor),
         };
+
         let data_len = match (size_len, data) {
             (0, _) => least,
             (1, &[size, ..]) => 1 + usize::from(size),
@@ -73,9 +75,11 @@ pub(super) fn announced_len(input: &[u8]) -> Result<Parsed<usize>, Fault> {
         if data_len < size_len + least {
             return Err(Fault::ListDisagrees);
         }
+
         at = at.saturating_add(1).saturating_add(data_len);
         due -= 1;
     }
+
     Ok(Parsed::Value(at))
 }
 

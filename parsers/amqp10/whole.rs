@@ -66,6 +66,7 @@ pub fn whole_delivery(input: &[u8]) -> Option<WholeDelivery> {
     if [doff, kind, d0, d1, d2] != [2, 0, 0x00, 0x53, 0x14] {
         return None;
     }
+
     // The size includes the count, which has 1 or 4 bytes.
     let (fields_at, fields_len, count) = match (list, input) {
         (0xC0, _) => (14, usize::from(e).checked_sub(1)?, u32::from(f)),
@@ -100,6 +101,7 @@ pub fn whole_delivery(input: &[u8]) -> Option<WholeDelivery> {
         }
         _ => return None,
     };
+
     let end = fields_at + fields_len;
     let fields = input.get(fields_at..end)?;
     let (handle, rest) = uint(fields)?;
@@ -116,6 +118,7 @@ pub fn whole_delivery(input: &[u8]) -> Option<WholeDelivery> {
     if !matches!(flags, [] | [0x40..=0x42] | [0x40..=0x42, 0x40 | 0x42]) {
         return None;
     }
+
     let frame_len = u32::from_be_bytes([s0, s1, s2, s3]) as usize;
     let is_it = count as usize == 4 + flags.len() && end <= frame_len;
     is_it.then(|| WholeDelivery {

@@ -61,6 +61,7 @@ pub fn with_maximum_packet_size(header: &FixedHeader, packet: &[u8], size: u32) 
     // The acknowledge flags and the reason code precede the properties.
     let (before, rest) = packet.get(header.len..)?.split_at_checked(2)?;
     let (behind, block) = block(rest).ok()?;
+
     let size = size.to_be_bytes();
     let mut bytes = block.to_vec();
     let mut is_there = false;
@@ -75,10 +76,12 @@ pub fn with_maximum_packet_size(header: &FixedHeader, packet: &[u8], size: u32) 
     if !properties.rest.is_empty() {
         return None;
     }
+
     if !is_there {
         bytes.push(MAXIMUM_PACKET_SIZE as u8);
         bytes.extend_from_slice(&size);
     }
+
     let body = [before, &integer(bytes.len()), &bytes, behind].concat();
     let first = packet.get(..1)?;
     (body.len() <= LONGEST).then(|| [first, &integer(body.len()), &body].concat())

@@ -82,6 +82,7 @@ pub fn connect_start(input: &[u8]) -> Parsed<Option<ConnectStart>> {
         Ok(Parsed::NeedMore(more)) => return Parsed::NeedMore(more),
         Err(_) => return Parsed::Value(None),
     };
+
     let rest = input.get(header.len..).unwrap_or_default();
     let Some(name) = NAMES.into_iter().find(|name| {
         rest.iter()
@@ -93,6 +94,7 @@ pub fn connect_start(input: &[u8]) -> Parsed<Option<ConnectStart>> {
     let Some(&level) = rest.get(name.len()) else {
         return Parsed::NeedMore(header.len + name.len() + 1);
     };
+
     let version = match level & 0x0F {
         3 | 4 => Some(Version::V3),
         5 => Some(Version::V5),
@@ -176,10 +178,12 @@ fn fields(version: Version, body: &[u8]) -> Field<'_, Connect<'_>> {
     } else {
         (rest, None)
     };
+
     // mosquitto accepts an MQTT 3.1 client that sets the user name flag but sends no user name.
     let user_name = (flags & USER_NAME != 0)
         .then(|| binary(rest).ok())
         .flatten();
+
     let mut connect = Connect {
         client_id,
         user_name: user_name.map(|(_, name)| name),
@@ -197,6 +201,7 @@ fn fields(version: Version, body: &[u8]) -> Field<'_, Connect<'_>> {
             _ => {}
         }
     }
+
     Ok((rest, connect))
 }
 

@@ -74,6 +74,7 @@ pub fn publish_head(
         QoS::AtMostOnce => None,
         QoS::AtLeastOnce(id) | QoS::ExactlyOnce(id) => Some(id.to_be_bytes()),
     };
+
     let properties_len = integer(properties.len());
     let remaining_length = 2
         + topic.len()
@@ -84,6 +85,7 @@ pub fn publish_head(
     if remaining_length > LONGEST {
         return None;
     }
+
     out.push((PacketType::Publish as u8) << 4 | header.flags);
     out.extend_from_slice(&integer(remaining_length));
     out.extend_from_slice(&topic_len.to_be_bytes());
@@ -114,6 +116,7 @@ fn packet(
     } else {
         usize::from(reason_code != 0).max(least)
     };
+
     out.push((packet_type as u8) << 4);
     out.extend_from_slice(&integer(head.len() + tail_len));
     out.extend_from_slice(head);

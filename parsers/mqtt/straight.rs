@@ -35,12 +35,14 @@ pub fn common_publish(version: Version, input: &[u8]) -> Option<CommonPublish> {
     if len != integer_len(value) {
         return None;
     }
+
     let header_len = 1 + len;
     let topic_at = header_len + 2;
     let &[high, low] = input.get(header_len..topic_at)? else {
         return None;
     };
     let topic_end = topic_at + usize::from(u16::from_be_bytes([high, low]));
+
     let payload_at = if version == Version::V5 {
         if input.get(topic_end) != Some(&0) {
             return None;
@@ -51,6 +53,7 @@ pub fn common_publish(version: Version, input: &[u8]) -> Option<CommonPublish> {
     } else {
         return None;
     };
+
     let packet_len = header_len + value;
     Some(CommonPublish {
         packet_len,

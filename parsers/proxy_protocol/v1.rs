@@ -37,6 +37,7 @@ pub(super) fn header(input: &[u8]) -> Result<Parsed<Header>, Malformed> {
             None => malformed(SIGNATURE.len(), Fault::UnknownProtocol),
         };
     };
+
     let fields_at = SIGNATURE.len() + protocol.name.len();
     if protocol.family == Family::Unknown {
         match rest.get(protocol.name.len()..).unwrap_or_default() {
@@ -44,6 +45,7 @@ pub(super) fn header(input: &[u8]) -> Result<Parsed<Header>, Malformed> {
             _ => return malformed(fields_at, Fault::TrailingOctets),
         }
     }
+
     let line = input.get(..LONGEST).unwrap_or(input);
     let Some(end) = line.windows(CRLF.len()).position(|pair| pair == CRLF) else {
         let missing = if input.ends_with(b"\r") { 1 } else { 2 };
@@ -54,6 +56,7 @@ pub(super) fn header(input: &[u8]) -> Result<Parsed<Header>, Malformed> {
             malformed(LONGEST, Fault::LineTooLong)
         };
     };
+
     let fields = line.get(fields_at..end).unwrap_or_default();
     let addresses = match protocol.family {
         Family::V4 => Some(addresses::<Ipv4Addr>(fields)),
@@ -64,6 +67,7 @@ pub(super) fn header(input: &[u8]) -> Result<Parsed<Header>, Malformed> {
         at: end - offence.rest.len(),
         what: offence.what,
     })?;
+
     Ok(Parsed::Value(Header {
         version: Version::V1,
         len: end + CRLF.len(),
@@ -119,6 +123,7 @@ where
         terminated(port(), space),
         port(),
     ));
+
     match line.parse(fields) {
         Ok((_, (source, destination, source_port, destination_port))) => Ok(Addresses {
             source: (source, source_port).into(),

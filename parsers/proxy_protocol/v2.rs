@@ -37,6 +37,7 @@ pub(super) fn header(input: &[u8]) -> Result<Parsed<Header>, Malformed> {
         (Some(HeaderCommand::Local), Some(_)) => Family::Skipped,
         _ => return Ok(Parsed::NeedMore(FIXED)),
     };
+
     let &[len_0, len_1] = input.get(14..FIXED).unwrap_or_default() else {
         return Ok(Parsed::NeedMore(FIXED));
     };
@@ -51,6 +52,7 @@ pub(super) fn header(input: &[u8]) -> Result<Parsed<Header>, Malformed> {
     let Some(block) = input.get(FIXED..len) else {
         return Ok(Parsed::NeedMore(len));
     };
+
     let addresses = match family {
         Family::Inet => inet(block),
         Family::Inet6 => inet6(block),
@@ -66,6 +68,7 @@ pub(super) fn header(input: &[u8]) -> Result<Parsed<Header>, Malformed> {
     let Ok((tlvs, addresses)) = addresses else {
         return fault(Fault::TooShort);
     };
+
     checksum::verify(input.get(..len).unwrap_or_default(), len - tlvs.len())?;
     Ok(Parsed::Value(Header {
         version: Version::V2,

@@ -67,6 +67,7 @@ impl Deframer {
                     } else {
                         self.control.extend_from_slice(part);
                     }
+
                     at += len;
                     frame.payload_len -= len as u64;
                     if frame.payload_len > 0 {

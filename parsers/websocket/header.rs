@@ -18,6 +18,7 @@ impl Header {
         let &[first, second, ref rest @ ..] = input else {
             return Ok(Parsed::NeedMore(2));
         };
+
         // The reserved bits count as part of the opcode, because no extension is negotiated.
         let (is_final, opcode) = (first & FINAL != 0, first & !FINAL);
         let (short_len, extended_len) = match second & !MASKED {
@@ -25,6 +26,7 @@ impl Header {
             LEN_64 => (0, 8),
             len => (u64::from(len), 0),
         };
+
         let is_allowed = match opcode {
             CONTINUATION | TEXT | BINARY => true,
             CLOSE | PING | PONG => is_final && extended_len == 0,
@@ -33,6 +35,7 @@ impl Header {
         if !is_allowed || second & MASKED == 0 {
             return Err(Fault::Malformed);
         }
+
         let Some((extended, &[a, b, c, d, ..])) = rest.split_at_checked(extended_len) else {
             return Ok(Parsed::NeedMore(2 + extended_len + 4));
         };
@@ -42,6 +45,7 @@ impl Header {
         if i64::try_from(payload_len).is_err() {
             return Err(Fault::Malformed);
         }
+
         Ok(Parsed::Value(Self {
             opcode,
             is_final,

@@ -65,6 +65,7 @@ impl Packets {
             b'A' => PacketFormat::Amqp10,
             _ => PacketFormat::Other,
         });
+
         let mut start = self.held;
         start.extend(bytes.get(..MAX_START).unwrap_or(bytes));
         let len = match format {
@@ -79,6 +80,7 @@ impl Packets {
             },
             PacketFormat::Other => None,
         };
+
         if len.is_none() {
             self.format = Some(PacketFormat::Other);
         }

@@ -36,6 +36,7 @@ pub async fn serve<F>(
                 if latest.len() == MAX_CONNECTIONS {
                     latest.pop_front().as_ref().map(AbortHandle::abort);
                 }
+
                 let respond = respond.clone();
                 let task = tokio::spawn(async move {
                     // Load balancers may send a PROXY header. Its addresses are not used here.

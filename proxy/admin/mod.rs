@@ -38,6 +38,7 @@ impl AdminPort {
             "/" if checks => "/brokerz",
             path => path,
         };
+
         match path {
             "/metrics" if reads => {
                 // This thread also serves clients, and many rules or descriptors take their time.

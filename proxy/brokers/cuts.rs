@@ -50,6 +50,7 @@ impl Cuts {
     ) {
         let mut cut = RepeatedCut::first(broker, message, fields);
         let mut cuts = self.current();
+
         match cuts
             .iter()
             .enumerate()
@@ -64,6 +65,7 @@ impl Cuts {
             },
             None => {}
         }
+
         if cut.count == MIN_REPEATED
             && cuts.iter().filter(|it| it.count >= MIN_REPEATED).count() < MAX_SHOWN
         {

@@ -226,6 +226,7 @@ impl BrokerStates {
             state.is_up = Some(result.is_ok());
             state.was_ever_up |= result.is_ok();
         }
+
         if result.is_ok() {
             states.retain(|_, state| !state.is_abandoned());
         }
@@ -235,6 +236,7 @@ impl BrokerStates {
         {
             states.remove(&least.clone());
         }
+
         let are_up = states.values().all(|state| !state.is_down());
         self.gauge.set(are_up.into());
     }

@@ -77,6 +77,7 @@ impl BrokerLimits {
         if says_nothing || is_management(limits, address.as_bytes()) {
             return;
         }
+
         let rules = rules_of(limits, address);
         let evidence = Evidence {
             broker: Arc::clone(broker),
@@ -86,6 +87,7 @@ impl BrokerLimits {
             permitted: rules.first().map_or(0, |it| it.size.0),
             rules,
         };
+
         let mut table = lock(&self.0);
         table.forget_outdated_by(&evidence);
         if evidence.size.is_some() || evidence.sign == LimitSign::Refused {
@@ -136,6 +138,7 @@ impl BrokerLimits {
                 *known = shown.max(*known);
             }
         }
+
         for class in &mut classes {
             let (syntax, size) = (class.largest.syntax, class.largest.size);
             class.share_limit(|upstream| {
@@ -148,6 +151,7 @@ impl BrokerLimits {
                 Some((limit, cut_at.map_or(named_at, |at| at.max(named_at))))
             });
         }
+
         classes
     }
 
@@ -188,6 +192,7 @@ impl EvidenceTable {
             rules,
             ..
         } = evidence;
+
         let by_rule = self.hasher.hash_one((
             broker,
             sign,
@@ -200,6 +205,7 @@ impl EvidenceTable {
             &sender.client.user,
             &sender.address,
         ));
+
         if self.evidence.len() < MAX_BY_USER || self.evidence.contains_key(&by_user) {
             by_user
         } else {
@@ -235,12 +241,14 @@ impl EvidenceTable {
             }
             _ => {}
         }
+
         for conflict in evidence.conflicts() {
             if !self.logged.contains(&conflict) {
                 conflict.log(&evidence.sender);
                 self.logged.insert(conflict);
             }
         }
+
         let size = evidence.size;
         if self
             .evidence

@@ -66,6 +66,7 @@ impl<'a> RuleUse<'a> {
                 }
             }
         }
+
         conflicts
     }
 

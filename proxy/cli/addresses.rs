@@ -208,6 +208,7 @@ pub(super) fn imply_tls(typed: &mut Vec<TypedFlag>) -> Result<(), String> {
     if secure.is_empty() || typed.iter().any(|it| it.flag == FLAG) {
         return Ok(());
     }
+
     if let Some(bare) = plain.iter().find(|url| !url.contains("://")) {
         let bare = without_password(bare);
         return Err(format!(
@@ -223,6 +224,7 @@ pub(super) fn imply_tls(typed: &mut Vec<TypedFlag>) -> Result<(), String> {
             None => Ok(()),
         };
     }
+
     typed.push(TypedFlag {
         flag: FLAG,
         value: None,
@@ -240,6 +242,7 @@ fn host(host: &str) -> Option<String> {
         let address: Ipv6Addr = address.parse().ok()?;
         return Some(address.to_string());
     }
+
     // RFC 1123 §2.1, plus the underscore that Docker Compose uses. A last label of digits is not
     // allowed, because some resolvers would read the name as an address.
     let label = |label: &str| {
@@ -248,6 +251,7 @@ fn host(host: &str) -> Option<String> {
                 .bytes()
                 .all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_'))
     };
+
     let name = host.strip_suffix('.').unwrap_or(host);
     let last = name.rsplit('.').next().unwrap_or_default();
     let numeric = last.bytes().all(|byte| byte.is_ascii_digit());

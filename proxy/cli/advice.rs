@@ -13,6 +13,7 @@ pub(crate) fn meant(typed: &str, known: &[&'static str]) -> Option<&'static str>
     if !(2..MAX_LETTERS).contains(&letters.len()) {
         return None;
     }
+
     // The likeliest mistakes come first, so that `--max` is the beginning of a name and not a misspelt `--man`.
     let same_letters = || {
         known
@@ -26,6 +27,7 @@ pub(crate) fn meant(typed: &str, known: &[&'static str]) -> Option<&'static str>
             .copied()
             .find(|name| is_misspelt(&letters, &words(name).concat(), 1))
     };
+
     same_letters()
         .or_else(|| with_all_words(&typed, known, |typed, word| typed == word))
         .or_else(one_slip)

@@ -73,6 +73,7 @@ impl Splitter {
                 );
                 break;
             }
+
             let Some(flag) = find(&word) else {
                 faults.push(self.unknown(&word));
                 // The word after an unknown flag may be its value.
@@ -81,6 +82,7 @@ impl Splitter {
                 }
                 continue;
             };
+
             let joined = word.to_str().and_then(|word| word.split_once('='));
             let mut value = match (flag.value, joined) {
                 (Some(_), None) => words.next_if(|word| find(word).is_none()),
@@ -95,11 +97,13 @@ impl Splitter {
             {
                 value.extend(words.next_if(|word| word.to_str().is_some_and(is_unit)));
             }
+
             match self.read(flag, value) {
                 Ok(flag) => typed.push(flag),
                 Err(fault) => faults.push(fault),
             }
         }
+
         (typed, faults)
     }
 
@@ -114,6 +118,7 @@ impl Splitter {
             value,
             line: None,
         };
+
         let key = (name, typed.for_listener().map(|(listener, _)| listener));
         match (flag.value, shown, self.given.get(&key)) {
             (None, Some(value), _) => {

@@ -34,6 +34,7 @@ fn bash(flags: &[Flag], commands: &[Subcommand]) -> String {
             values.push(case);
         }
     }
+
     let flag_names = |flags: &[Flag]| Vec::from_iter(flags.iter().map(|it| it.name)).join(" ");
     let cases = commands.iter().map(|it| {
         format!(
@@ -44,6 +45,7 @@ fn bash(flags: &[Flag], commands: &[Subcommand]) -> String {
     });
     let (values, cases) = (values.concat(), String::from_iter(cases));
     let (flags, commands) = (flag_names(flags), names(commands));
+
     format!(
         r#"_sizegate() {{
     local word=${{COMP_WORDS[COMP_CWORD]}} flag=${{COMP_WORDS[COMP_CWORD - 1]}} offered
@@ -70,6 +72,7 @@ fn zsh(flags: &[Flag], commands: &[Subcommand]) -> String {
         .chain([("help", HELP_MEANING)]);
     let described =
         described.map(|(name, meaning)| format!("    '{name}:{}'\n", zsh_quoted(meaning)));
+
     let cases = commands.iter().map(|it| {
         format!(
             "*:{})\n    shift words; (( CURRENT-- ))\n{} ;;\n",
@@ -77,6 +80,7 @@ fn zsh(flags: &[Flag], commands: &[Subcommand]) -> String {
             zsh_arguments(&it.flags)
         )
     });
+
     let (described, cases) = (String::from_iter(described), String::from_iter(cases));
     let (flags, commands) = (zsh_arguments(flags), names(commands));
     format!(
@@ -104,6 +108,7 @@ fn zsh_arguments(flags: &[Flag]) -> String {
         } else {
             ""
         };
+
         let form = flag.value.unwrap_or_default().replace(':', "\\:");
         let (joins, value) = match Value::of(flag) {
             None => ("", String::new()),
@@ -115,6 +120,7 @@ fn zsh_arguments(flags: &[Flag]) -> String {
             flag.name
         )
     });
+
     // Without the pattern for other arguments, zsh offers no more flags after an address or a selector.
     format!("    _arguments '*:argument:()'{}", String::from_iter(lines))
 }
@@ -133,6 +139,7 @@ fn fish(flags: &[Flag], commands: &[Subcommand]) -> String {
         "end".to_owned(),
         "complete -c sizegate -f".to_owned(),
     ];
+
     let is_word = |number: usize| format!("test (count (commandline -opc)) = {number}");
     let described = commands
         .iter()
@@ -144,16 +151,19 @@ fn fish(flags: &[Flag], commands: &[Subcommand]) -> String {
             "complete -c sizegate -n '{when}' -a {name} -d '{meaning}'"
         ));
     }
+
     let when = is_word(2);
     lines.push(format!(
         "complete -c sizegate -n '__sizegate_runs help; and {when}' -a '{names}'"
     ));
+
     let when = format!("not __sizegate_runs {names} help");
     lines.extend(flags.iter().map(|flag| fish_flag(flag, &when)));
     for command in commands {
         let when = format!("__sizegate_runs {}", command.name);
         lines.extend(command.flags.iter().map(|flag| fish_flag(flag, &when)));
     }
+
     lines.join("\n")
 }
 

@@ -27,6 +27,7 @@ impl Invocation {
             if flags.len() > 1 {
                 faults.push("there are several flags: use one line for each".to_owned());
             }
+
             for mut flag in flags {
                 let name = flag.flag;
                 flag.line = Some(number);
@@ -41,8 +42,10 @@ impl Invocation {
                     Some(_) => merged.add(flag).err(),
                 });
             }
+
             all.extend(faults.iter().map(|fault| format!("line {number}: {fault}")));
         }
+
         (merged, all)
     }
 }

@@ -16,18 +16,21 @@ pub(super) fn man() -> String {
         ".SH SYNOPSIS".to_owned(),
         roff(usage),
     ];
+
     for (heading, lines) in INTRODUCTION {
         // Between .nf and .fi, roff keeps the lines as they are.
         page.push(format!(".SH {}\n.nf", heading.to_uppercase()));
         page.extend(lines.lines().map(roff));
         page.push(".fi".to_owned());
     }
+
     let mut topic = "";
     for flag in flags() {
         if flag.topic != topic {
             topic = flag.topic;
             page.push(format!(".SH {}", topic.to_uppercase()));
         }
+
         page.push(".TP".to_owned());
         page.push(match flag.value {
             Some(value) => format!("\\fB{}\\fR \\fI{}\\fR", roff(flag.name), roff(value)),
@@ -39,6 +42,7 @@ pub(super) fn man() -> String {
                 .map(|value| format!("[default: {}]", roff(value))),
         );
     }
+
     page.push(".SH NOTES".to_owned());
     page.extend(NOTES.lines().map(|line| match line {
         "" => ".PP".to_owned(),

@@ -181,11 +181,13 @@ fn for_argh<'a>(command: &str, flags: &[Flag], typed: &[&'a str]) -> Vec<&'a str
             .iter()
             .any(|it| it.name == *name && it.value.is_some())
     };
+
     let mut words = Vec::new();
     let mut lists_snapshots = false;
     // argh takes `-` for a flag, unless it follows `--`. So it and the arguments after it move to the end.
     let mut last = Vec::new();
     let (mut has_argument, mut last_listed) = (false, None);
+
     for &word in typed {
         let is_value = words.last().is_some_and(takes_value);
         if word.starts_with('-') && word != "-" {
@@ -205,11 +207,13 @@ fn for_argh<'a>(command: &str, flags: &[Flag], typed: &[&'a str]) -> Vec<&'a str
             words.push(word);
         }
     }
+
     // In `plan --from a.json b.json limits`, the last file is the limits file.
     if let Some(at) = last_listed.filter(|_| command == "plan" && !has_argument && last.is_empty())
     {
         last.extend(words.drain(at..at + 2).skip(1));
     }
+
     if !last.is_empty() && !words.contains(&"--") {
         words.push("--");
     }

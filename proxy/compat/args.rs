@@ -155,6 +155,7 @@ impl ArgsInfo for Args {
                 });
             flags.collect()
         });
+
         CommandInfoWithArgs {
             name: "Args",
             description: ABOUT,

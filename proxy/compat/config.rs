@@ -112,6 +112,7 @@ impl Config {
             proxies: it.proxies,
             tls: it.tls,
         });
+
         Self {
             listeners: listeners.collect(),
             protocol: flags.protocol,
@@ -143,6 +144,7 @@ impl Config {
     fn resolve(self) -> Setup {
         // The flag takes 0 for "never", and the field for "without a pause".
         let interval = self.reload_interval.map(|it| it.max(Duration::new(0, 1)));
+
         Setup {
             listeners: self.resolve_listeners(),
             flags: Flags {
@@ -233,6 +235,7 @@ fn origins(listeners: &[Listener], declared: &[ListenerConfig]) -> Vec<Option<us
             }
         }
     }
+
     pairs.sort_unstable();
     let (mut origins, mut taken) = (vec![None; listeners.len()], HashSet::new());
     for (_, position, origin) in pairs {

@@ -22,6 +22,7 @@ pub(super) fn of(line: &Invocation, rules: &Rules) -> String {
     }));
     groups.sort();
     groups.dedup();
+
     let control_size = (!line.has_auto_control_size()).then_some(flags.max_control_size.0);
     let parts = [
         vec![
@@ -37,6 +38,7 @@ pub(super) fn of(line: &Invocation, rules: &Rules) -> String {
         }),
         listed(&rules.actions, |rule| format!("{:?}", rule.value)),
     ];
+
     let text = parts.map(|lines| lines.join("\n")).join("\n\n");
     let mut hex = HEXLOWER.encode(digest(&SHA256, text.as_bytes()).as_ref());
     hex.truncate(DIGITS);
@@ -75,6 +77,7 @@ fn order_of_ties<R: AnyRule>(rules: &[R], value: impl Fn(&R) -> String) -> Vec<S
                 .push(rule);
         }
     }
+
     let mut lines = Vec::new();
     for tied in ties
         .values()
@@ -87,12 +90,14 @@ fn order_of_ties<R: AnyRule>(rules: &[R], value: impl Fn(&R) -> String) -> Vec<S
         if has_one_value {
             continue;
         }
+
         for run in tied.chunk_by(|one, other| kinds_of(*one) == kinds_of(*other)) {
             let mut selectors = Vec::from_iter(run.iter().map(|rule| selectors_of(*rule)));
             selectors.sort();
             lines.push(format!("then {}", selectors.join(" ")));
         }
     }
+
     lines
 }
 

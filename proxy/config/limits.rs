@@ -79,11 +79,13 @@ pub(super) fn settings(line: &Invocation, rules: &Rules, file: Option<Arc<str>>)
     let restricts = |quota: &Quota| quota.amount > 0 || !quota.selectors.is_empty();
     let has_quotas = rules.quotas.iter().any(restricts);
     let quotas = has_quotas.then(|| Quotas::new(rules.quotas.clone(), &rules.spec.groups));
+
     let for_clients = ClientRules {
         actions: &rules.actions,
         unadvertised: &rules.unadvertised,
         debugged: &rules.debugged,
     };
+
     let options = PolicyOptions {
         quotas: quotas.flatten(),
         management: Some(Limit::new(flags.max_control_size, "--max-control-size")),
@@ -104,6 +106,7 @@ pub(super) fn settings(line: &Invocation, rules: &Rules, file: Option<Arc<str>>)
             protocol: line.has("--protocol").then(|| flags.protocol.name()),
         },
     };
+
     Settings {
         may_change: flags.limits_file.is_some(),
         max_control_size: flags.max_control_size,

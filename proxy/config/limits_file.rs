@@ -129,10 +129,12 @@ impl LimitsFile {
                 Some(problems) => LimitsReload::StillFailing(problems.clone()),
             };
         }
+
         let (merged, problems) = merge(&self.line, &seen);
         let made = make(&merged, seen.clone().ok(), problems);
         self.seen = seen;
         self.problems = made.as_ref().err().cloned();
+
         match made {
             Err(problems) => LimitsReload::Failed(problems),
             Ok((settings, warnings)) => {
@@ -141,6 +143,7 @@ impl LimitsFile {
                 let labels = [policy.vhost_labels(), policy.group_labels()];
                 let labels = labels.map(|it| it.into_iter().map(str::to_owned).collect());
                 in_force.replace(settings);
+
                 let before = std::mem::replace(&mut self.flags, joined(&merged));
                 LimitsReload::Reloaded {
                     added: without(&self.flags, &before),

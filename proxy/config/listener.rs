@@ -42,6 +42,7 @@ impl fmt::Display for ListenerConfig {
             Some(ClientAuth::Required) => "client certificates required",
             Some(ClientAuth::Optional) => "client certificates optional",
         };
+
         let upstream = match &self.upstream_tls {
             None => "by plain TCP",
             Some(tls) if tls.certificates.has_issuer() && self.client_auth.is_some() => {
@@ -54,6 +55,7 @@ impl fmt::Display for ListenerConfig {
             Some(Version::V1) => "PROXY header v1",
             Some(Version::V2) => "PROXY header v2",
         };
+
         write!(
             f,
             "{listen}: {transport}, {certificates}; to {destination} {upstream}, {header}"

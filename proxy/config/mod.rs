@@ -64,12 +64,15 @@ impl Setup {
         if !problems.is_empty() {
             return Err(Problems(problems));
         }
+
         let text = limits_file.as_ref().and_then(LimitsFile::text);
         let settings = limits::settings(&merged, &limits, text);
+
         let mut warnings = tls::warnings(&merged, &listeners, upstream_tls.as_ref());
         warnings.extend(warnings::find(&merged, &limits, &settings.policy));
         let limits_file = limits_file.map(|file| file.with_warnings(warnings.clone()));
         warnings.extend(upstreams::warnings(&listeners));
+
         Ok(Self {
             flags: line.flags.clone(),
             listeners,

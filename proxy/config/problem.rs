@@ -138,5 +138,6 @@ pub(super) fn parse_each<T, E: Into<Problem>>(
             }
         }
     }
+
     values
 }

@@ -39,6 +39,7 @@ pub(super) fn read(
             };
             let amount = amount(value.trim())?;
             let selectors = selectors.map_or(Ok(Vec::new()), |it| for_clients(it, groups))?;
+
             let rule = format!("{flag} {text}");
             warnings.extend(amount.hint.map(|hint| Warning::effect(&rule, &hint)));
             let quota = |&kind| Quota {
@@ -50,12 +51,14 @@ pub(super) fn read(
             };
             Ok(amount.kinds.iter().map(quota).collect::<Vec<_>>())
         };
+
         let expected = |fault: String| format!("a rule such as {example}; {fault}");
         let rules = parse_each(line, flag, texts, problems, |text| {
             rule(text).map_err(|fault| Problem::new(flag, text, expected(fault)))
         });
         quotas.extend(rules.into_iter().flatten());
     }
+
     quotas
 }
 
@@ -88,6 +91,7 @@ fn rate(value: &str) -> Result<Amount, String> {
             ));
         }
     };
+
     if let Some(fault) = ambiguous_month(period) {
         return Err(format!("for the period, {fault}"));
     }
@@ -96,14 +100,17 @@ fn rate(value: &str) -> Result<Amount, String> {
     } else {
         ""
     };
+
     let hint = with_units(amount, period)
         .map(|choice| format!("a number without a unit means bytes; write {choice}"))
         .or_else(|| like_bits(amount, period));
+
     let period =
         duration(&format!("{one}{period}")).map_err(|fault| format!("for the period, {fault}"))?;
     if period < MIN_PERIOD {
         return Err("the period must be at least 1ms".to_owned());
     }
+
     let lower = amount.to_ascii_lowercase();
     let mut units = ["msg", "msgs", "message", "messages"].into_iter();
     let (kinds, most): (&[_], _) = match units.find_map(|unit| lower.strip_suffix(unit)) {
@@ -114,6 +121,7 @@ fn rate(value: &str) -> Result<Amount, String> {
             (&[Bytes], size.map_err(|fault| fault.to_string())?.0)
         }
     };
+
     Ok(Amount {
         kinds,
         most,

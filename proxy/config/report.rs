@@ -32,6 +32,7 @@ impl Declaration {
         let of_file = self.line.typed.iter().filter(|typed| typed.line.is_some());
         let of_file = typed_flags(&of_file.cloned().collect::<Vec<_>>());
         let is_of_file: HashSet<_> = of_file.iter().collect();
+
         let mut flags = in_effect(&self.line.typed);
         flags.retain(|flag| flag != "--check" && !is_of_file.contains(flag));
         // No value of the flag means this. If it were typed, `close` would apply at once, and `forward` under a limit too.
@@ -41,6 +42,7 @@ impl Declaration {
         if listeners.iter().all(|it| it.client_auth.is_none()) && !self.line.has(TLS_CLIENT_AUTH) {
             flags.retain(|flag| !flag.starts_with("--tls-client-auth "));
         }
+
         let mut sections = vec![section("flags in effect", flags)];
         sections.extend(file.map(|file| section(file.path().display(), &of_file)));
         if !listeners.is_empty() {
@@ -53,11 +55,13 @@ impl Declaration {
                 "clients with an unknown protocol are forwarded, because no limit is enforced";
             sections.push(remark.to_owned());
         }
+
         let mut warnings = Vec::from_iter(self.warnings.iter().map(ToString::to_string));
         for (flag, hint) in self.deprecated_flags() {
             warnings.push(format!("warning: {flag} is deprecated: {hint}"));
         }
         sections.extend((!warnings.is_empty()).then(|| warnings.join("\n")));
+
         sections.join("\n\n")
     }
 

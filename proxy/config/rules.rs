@@ -39,6 +39,7 @@ pub(super) fn out_of_range(line: &Invocation) -> Vec<Problem> {
         let number = line.lines_of(flag).next().flatten();
         problems.push(Problem::new(flag, value, expected).at(line, number));
     };
+
     let least = ByteSize::LEAST_LIMIT;
     for (flag, limit) in [
         ("--max-message-size", flags.max_message_size),
@@ -54,6 +55,7 @@ pub(super) fn out_of_range(line: &Invocation) -> Vec<Problem> {
         let expected = format!("at least {SMALLEST_CONTROL} bytes, such as 128Ki");
         refuse("--max-control-size", &flags.max_control_size, &expected);
     }
+
     // A timeout of 0 would end every connection. `--linger` and `--drain-timeout` may be 0.
     if flags.handshake_timeout.is_zero() {
         refuse("--handshake-timeout", &"0s", "more than 0s, such as 10s");
@@ -61,6 +63,7 @@ pub(super) fn out_of_range(line: &Invocation) -> Vec<Problem> {
     if flags.connect_timeout.is_zero() {
         refuse("--connect-timeout", &"0s", "more than 0s, such as 10s");
     }
+
     if !(1..=MOST_THREADS).contains(&flags.threads) {
         refuse("--threads", &flags.threads, &format!("1 to {MOST_THREADS}"));
     }
@@ -69,6 +72,7 @@ pub(super) fn out_of_range(line: &Invocation) -> Vec<Problem> {
         let expected = "0s to reload only after SIGHUP, or at least 100ms, such as 1m";
         refuse(line.spelling("--reload-interval"), &interval, expected);
     }
+
     problems
 }
 

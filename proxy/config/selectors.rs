@@ -35,6 +35,7 @@ fn corrected_part(part: &str, any_key: &str) -> Option<String> {
     let (word, rest) = part.split_once(':').filter(|it| !it.0.contains('='))?;
     let (name, amount) = rest.split_at(rest.rfind('=').unwrap_or(rest.len()));
     let name = Some(name.trim()).filter(|name| !name.is_empty())?;
+
     let selector = match meant(word.trim(), &Vec::from_iter(WORDS.split(' ')))? {
         "topic" | "queue" if name.starts_with("//") => format!("address:{word}:{name}"),
         "queue" => format!("address:/{}", name.trim_start_matches('/')),
@@ -53,6 +54,7 @@ fn corrected_part(part: &str, any_key: &str) -> Option<String> {
         selector if selector == word.trim() => return None,
         selector => format!("{selector}:{name}"),
     };
+
     Some(selector + amount)
 }
 

@@ -57,9 +57,11 @@ pub(super) fn warnings(
     const OVERDUE: &str = "a revocation list has expired and stays in force; replace it";
     const VERSION_1: &str = "the certificate has X.509 version 1, which some peers refuse; if one does, \
         issue it again with a subjectAltName";
+
     let flags = &line.flags;
     let mut warnings = Vec::new();
     let mut warn = |flag, hint| warnings.push(Warning::effect(flag, hint));
+
     let for_clients = || listeners.iter().filter_map(|it| it.tls.as_deref());
     let mut caveats = BTreeSet::from_iter(for_clients().flat_map(ListenerTls::caveats));
     caveats.extend(upstream.and_then(|it| it.certificates.caveat()));
@@ -71,12 +73,14 @@ pub(super) fn warnings(
             Caveat::OverdueRevocationList => warn("--tls-client-crl", OVERDUE),
         }
     }
+
     if for_clients().any(presents_version_1_to_clients) {
         warn(CLIENT_FILES.cert, VERSION_1);
     }
     if upstream.is_some_and(|it| presents_version_1_to_broker(&it.certificates)) {
         warn(UPSTREAM_FILES.cert, VERSION_1);
     }
+
     // Other forms of this flag fail without a CA. This one has always been accepted.
     let mut typed = line.typed.iter();
     let is_typed = typed.any(|it| it.flag == TLS_CLIENT_AUTH && it.is_common());
@@ -87,6 +91,7 @@ pub(super) fn warnings(
         let hint = "a listener has no CA for clients, so it admits clients without a certificate; add --tls-client-ca";
         warn("--tls-client-auth required", hint);
     }
+
     if flags.upstream_tls_issuer.is_some() && flags.tls_client_ca.is_empty() {
         let hint = "no client has a verified certificate, so none is issued; add --tls-client-ca";
         warn(ISSUER, hint);
@@ -96,6 +101,7 @@ pub(super) fn warnings(
             that this certificate alone logs nobody in";
         warn("--tls-client-auth optional", hint);
     }
+
     warnings.extend(distrusted(flags, listeners, upstream));
     warnings
 }
@@ -115,6 +121,7 @@ fn distrusted(
         let hints = distrusted_broker_cas(&upstream?.certificates);
         Some(((UPSTREAM_FILES.ca, file), hints))
     });
+
     let mut warnings = Vec::new();
     for ((flag, file), mut hints) in BTreeMap::from_iter(clients.chain(broker)) {
         if !flags.check && hints.len() > MAX_LOGGED {
@@ -137,18 +144,21 @@ fn load_clients(line: &Invocation, listeners: &mut [ListenerConfig], problems: &
         true => Tickets::Withheld,
         false => Tickets::Sent,
     };
+
     let mut loaded: Vec<(ListenerTlsFlags, Option<Arc<ListenerTls>>)> = Vec::new();
     for listener in listeners.iter_mut().filter(|it| it.listen.uses_tls) {
         let wanted = line.tls_of(listener.listen.address);
         let Some(identity) = identity(&wanted.cert, &wanted.key) else {
             continue;
         };
+
         let client_ca = wanted.client_ca.as_ref();
         let known = loaded.iter().find(|(other, _)| *other == wanted);
         if let Some((_, tls)) = known {
             listener.tls.clone_from(tls);
             continue;
         }
+
         let files = ListenerTlsFiles {
             identity,
             client_ca: client_ca.cloned(),
@@ -158,6 +168,7 @@ fn load_clients(line: &Invocation, listeners: &mut [ListenerConfig], problems: &
             client_crl: client_ca.and(flags.tls_client_crl.clone()),
             max_record: flags.tls_max_record,
         };
+
         listener.tls = match load_listener(files.clone(), options, wanted.client_auth, tickets) {
             Ok(certificates) => Some(Arc::new(certificates)),
             Err(error) if ListenerTls::load(files.clone()).is_ok() => {
@@ -182,6 +193,7 @@ fn upstream(line: &Invocation, problems: &mut Vec<Problem>) -> Option<UpstreamTl
     if !line.has_upstream_tls() {
         return None;
     }
+
     let ca = flags.upstream_tls_ca.as_ref();
     let files = BrokerTlsFiles {
         trust: ca.map_or(TrustedCas::System, |file| TrustedCas::File(file.clone())),
@@ -189,6 +201,7 @@ fn upstream(line: &Invocation, problems: &mut Vec<Problem>) -> Option<UpstreamTl
         min_version: MinVersion::default(),
     };
     let issuer = identity(&flags.upstream_tls_issuer, &flags.upstream_tls_issuer_key);
+
     match BrokerTls::load_with(files.clone(), issuer.clone()) {
         Ok(certificates) => Some(UpstreamTls {
             certificates: Arc::new(certificates),
@@ -241,6 +254,7 @@ fn file_problems(
         };
         Some(Problem::File { flag, error })
     });
+
     let ca = ca.and_then(|file| {
         let files = BrokerTlsFiles {
             trust: TrustedCas::File(file),
@@ -251,6 +265,7 @@ fn file_problems(
         let flag = flags.ca;
         Some(Problem::File { flag, error })
     });
+
     let mut file_problems: Vec<_> = identity.into_iter().chain(ca).collect();
     if first == TlsFileError::NoSystemRoots {
         file_problems.push(Problem::NoSystemRoots(first));

@@ -20,6 +20,7 @@ pub(super) fn violations(line: &Invocation) -> Vec<Problem> {
     let [cert, key] = any_identity(line);
     let tls = cert.is_some() || key.is_some();
     let ca = flags.tls_client_ca.first().and_then(|ca| ca.value.to_str());
+
     let upstream = [
         &flags.upstream_tls_cert,
         &flags.upstream_tls_key,
@@ -33,6 +34,7 @@ pub(super) fn violations(line: &Invocation) -> Vec<Problem> {
     ]
     .map(text);
     let max_record = flags.tls_max_record.map(|size| size.to_string());
+
     // The flags that others require, unless they are present.
     let missing = |flag, is_present: bool| (!is_present).then_some(flag);
     let no_tls = missing("--tls-cert", tls);
@@ -40,6 +42,7 @@ pub(super) fn violations(line: &Invocation) -> Vec<Problem> {
     let no_upstream_tls = missing("--upstream-tls", line.has_upstream_tls());
     let no_upstream_cert = missing("--upstream-tls-cert", upstream_cert.is_some());
     let no_upstream_key = missing("--upstream-tls-key", upstream_key.is_some());
+
     // A flag, its value, and the flag that it lacks.
     let needs = [
         ("--tls-cert", cert, missing("--tls-key", key.is_some())),
@@ -59,10 +62,12 @@ pub(super) fn violations(line: &Invocation) -> Vec<Problem> {
         ("--upstream-tls-cert", upstream_cert, no_upstream_tls),
         ("--upstream-tls-key", upstream_key, no_upstream_tls),
     ];
+
     let needs = needs.into_iter().filter_map(|(flag, value, lacking)| {
         let expected = format!("{} as well", lacking?);
         Some(Problem::new(flag, value?, expected))
     });
+
     needs
         .chain(tls_listeners(line))
         .chain(unchecked_listeners(line))

@@ -10,6 +10,7 @@ use super::{ListenerConfig, Upstream, UpstreamTls, Warning};
 pub(super) fn warnings(listeners: &[ListenerConfig]) -> Vec<Warning> {
     let warning =
         |upstream: &Upstream, hint: &str| Warning::effect(&format!("--upstream {upstream}"), hint);
+
     let mut warnings = Vec::new();
     for (upstream, routes) in by_upstream(listeners) {
         let differ =
@@ -23,6 +24,7 @@ pub(super) fn warnings(listeners: &[ListenerConfig]) -> Vec<Warning> {
             );
             warnings.extend(is_mixed.then(|| warning(upstream, &hint)));
         }
+
         // That is not certain, because a packet filter may send the connection elsewhere.
         if let Some(route) = routes.iter().find(|it| may_loop(it, upstream)) {
             let hint = format!(
@@ -32,6 +34,7 @@ pub(super) fn warnings(listeners: &[ListenerConfig]) -> Vec<Warning> {
             warnings.push(warning(upstream, &hint));
         }
     }
+
     warnings
 }
 

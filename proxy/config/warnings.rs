@@ -77,6 +77,7 @@ impl fmt::Display for Warning {
 pub(super) fn find(line: &Invocation, rules: &Rules, policy: &Policy) -> Vec<Warning> {
     let (flags, limits) = (&line.flags, &rules.spec);
     let review = Review { flags, limits };
+
     let typed = line.typed.iter();
     let spelt = typed.filter(|it| line.spelling(it.flag) == it.flag);
     let mut warnings = Vec::from_iter(spelt.filter_map(ambiguous));
@@ -91,6 +92,7 @@ pub(super) fn find(line: &Invocation, rules: &Rules, policy: &Policy) -> Vec<War
         warnings.extend(review.equal_limits());
         warnings.extend(review.prefetched());
     }
+
     let syntaxes = syntaxes_of(flags.protocol);
     warnings.extend(review.mistakes(&limits.send_rules, &syntaxes));
     warnings.extend(review.mistakes(&limits.receive_rules, &syntaxes));
@@ -98,6 +100,7 @@ pub(super) fn find(line: &Invocation, rules: &Rules, policy: &Policy) -> Vec<War
     warnings.extend(review.mistakes(&rules.actions, &syntaxes));
     warnings.extend(review.mistakes(&rules.unadvertised, &syntaxes));
     warnings.extend(review.mistakes(&rules.debugged, &syntaxes));
+
     let sizes = policy.shadowed(limits, &syntaxes).into_iter();
     let sizes = sizes.map(|(rule, hint)| (rule.text(), hint));
     let mut shadowed = HashSet::new();
@@ -105,6 +108,7 @@ pub(super) fn find(line: &Invocation, rules: &Rules, policy: &Policy) -> Vec<War
         shadowed.insert(rule);
         warnings.push(Warning::rule(rule, hint));
     }
+
     for (lifted, winner) in lifted_quotas(policy) {
         let hint = format!(
             "does not count the clients that match {}, because only one rule of a kind applies to a client; \
@@ -115,10 +119,12 @@ pub(super) fn find(line: &Invocation, rules: &Rules, policy: &Policy) -> Vec<War
             warnings.push(Warning::rule(&lifted.rule, hint));
         }
     }
+
     for (group, text) in limits.groups.iter().zip(&flags.group) {
         let warning = |hint| Warning::rule(&format!("--group {text}"), hint);
         warnings.extend(group.mistake().map(warning));
     }
+
     warnings
 }
 
@@ -179,6 +185,7 @@ impl Review<'_> {
         let flags = self.flags;
         let knows_tls = !flags.listen.is_empty() && flags.proxy_protocol_from.is_empty();
         let splits_users = flags.mqtt_vhost == VhostSource::UserName && self.allows("mqtt");
+
         let vhost = match selector {
             Selector::User(_) if splits_users && selector.to_string().matches(':').count() > 1 => {
                 let text = selector.to_string();
@@ -196,6 +203,7 @@ impl Review<'_> {
             Selector::Group(name) => name.vhost()?,
             _ => return None,
         };
+
         let has_vhosts = match flags.mqtt_vhost {
             _ if flags.protocol != ProtocolChoice::Only("mqtt") => true,
             VhostSource::UserName => true,

@@ -50,6 +50,7 @@ pub async fn drain(
         .announce_drain(drain_times.spread)
         .wake_in_turn()
         .await;
+
     // Without this, the tracker would wait for future connections.
     lifecycle.connections.close();
     // Each connection has a linger timer of its own, and records a cut. The grace period lets that
@@ -60,12 +61,14 @@ pub async fn drain(
         _ = timeout_at(last, lifecycle.connections.wait()) => {}
         () = second_signal => {}
     }
+
     if !lifecycle.connections.is_empty() {
         lifecycle.record_cut();
         lifecycle.cut_all();
         // Cut connections end at once. One that cannot end must not delay the exit.
         let _ = timeout_at(Instant::now() + GRACE, lifecycle.connections.wait()).await;
     }
+
     if lifecycle.was_cut() {
         DrainOutcome::Cut
     } else {

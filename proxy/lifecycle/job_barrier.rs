@@ -145,6 +145,7 @@ impl BarrierMember {
             }));
             return true;
         }
+
         if self.has_sole_consumer && self.is_waiting() && self.closing_first.is_none() {
             self.closing_first = Some(barrier.closing_first.token());
             // The jobs of a shared queue would pass from worker to worker, which can lose them.
@@ -155,6 +156,7 @@ impl BarrierMember {
                 self.stops = Some(Box::pin(unconstrained(briefly)));
             }
         }
+
         // The status takes a look at each channel.
         if self.closing_first.is_none() && self.unstopped.is_none() && !self.is_waiting() {
             return false;
@@ -165,6 +167,7 @@ impl BarrierMember {
         let has_reports = self.reports.is_none();
         self.unstopped
             .take_if(|_| has_reports && !status.may_get_jobs);
+
         // A worker without jobs frees its exclusive queues and its JMS client id without waiting for the others.
         let has_stopped = self.unstopped.is_none() || has_reports && status.stops_in_silence;
         let is_first = || self.closing_first.is_some() && barrier.unstopped.is_empty();

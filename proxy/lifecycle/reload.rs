@@ -45,6 +45,7 @@ impl Reloader {
             services.metrics.limits_read();
             log_if_empty(limits);
         }
+
         let has_tls = !self.tls.clients.is_empty() || self.tls.upstream.is_some();
         let interval = self.interval.filter(|_| has_tls || self.limits.is_some());
         loop {
@@ -54,6 +55,7 @@ impl Reloader {
                 () = tick(interval.into_iter().chain(recheck).min()) => ReloadTrigger::Timer,
                 never = expiries.watch() => never,
             };
+
             let TlsFiles { clients, upstream } = self.tls.clone();
             let mut limits = self.limits.take();
             let shared = Arc::clone(&services);
@@ -67,6 +69,7 @@ impl Reloader {
                     .map(|it| reload_limits(it, trigger, &shared));
                 (reloads, limits, reload)
             });
+
             if let Ok((reloads, limits, reload)) = reading.await {
                 // A signal is always answered, even if there is nothing to reload.
                 if has_tls || limits.is_none() {
@@ -98,6 +101,7 @@ impl Reloader {
         usable.set(errors.clone().next().is_none().into());
         let problems = services.traffic.problems();
         problems.replace(&ProblemKind::CertificatesNotReloaded, errors);
+
         for reload in reloads {
             match reload {
                 Reload::Unchanged => {}
@@ -112,6 +116,7 @@ impl Reloader {
                 Reload::StillFailing(_) => {}
             }
         }
+
         if reloads.contains(&Reload::Reloaded) {
             info!("certificates reloaded");
         } else if trigger == ReloadTrigger::Signal
@@ -151,6 +156,7 @@ fn log_limits(
         let listed = services.traffic.problems();
         listed.replace(&ProblemKind::LimitsNotReloaded, errors);
     };
+
     match reload {
         LimitsReload::Unchanged if trigger == ReloadTrigger::Signal => {
             info!(signal = "SIGHUP", %file, "limits unchanged");

@@ -81,6 +81,7 @@ pub(crate) async fn accept_for(
         waiting_since: None,
         warned_at: None,
     };
+
     loop {
         let is_open = port.is_open();
         tokio::select! {
@@ -89,6 +90,7 @@ pub(crate) async fn accept_for(
             () = port.changed() => {}
             () = acceptor.accept_one(), if is_open => continue,
         }
+
         // tokio never forgets that a socket has been shut down, and would report it as ready for ever.
         acceptor.listener = match acceptor.listener.into_std().and_then(TcpListener::from_std) {
             Ok(listener) => listener,
@@ -128,6 +130,7 @@ impl<R: Reception> Acceptor<R> {
                 return sleep(BACK_OFF).await;
             }
         };
+
         self.lacks_descriptors = self.reserve.includes(&client, self.client_use());
         if self.lacks_descriptors {
             self.warn(&Errno::MFILE.into());
@@ -136,6 +139,7 @@ impl<R: Reception> Acceptor<R> {
                 return;
             }
         }
+
         if self.wait_for_memory(&client).await {
             self.window.keep(&client);
             self.reception.serve(client, peer);

@@ -106,6 +106,7 @@ impl<'a> Negotiation<'a> {
             Err(rejection) => return Err(rejection),
         };
         self.peer = origin.peer;
+
         let secured = match &listener_settings.tls {
             Some(server) => Box::pin(accept_tls(server, client, &mut self.tls)).await?,
             None => NegotiatedTls::plain(client),
@@ -114,6 +115,7 @@ impl<'a> Negotiation<'a> {
             Some(_) => Box::pin(accept_websocket(secured.stream, listener_settings, self)).await?,
             None => secured.stream,
         };
+
         origin.peer = self.peer;
         Ok(IncomingClient {
             stream,
@@ -164,6 +166,7 @@ async fn origin(
             to: destination,
         },
     };
+
     if listener_settings.requires_proxy_header(peer.ip())
         && let (Some(addresses), fields) = proxy_header::read(client).await?
     {

@@ -47,6 +47,7 @@ pub(crate) async fn read(
             return Err(Rejection::Left);
         }
         bytes.truncate(there);
+
         let (end, header) = match proxy_protocol::header(&bytes).map_err(rejection)? {
             Parsed::Value(header) => (header.len, Some(header)),
             Parsed::NeedMore(least) => {
@@ -54,6 +55,7 @@ pub(crate) async fn read(
                 (there, None)
             }
         };
+
         client
             .read_exact(bytes.get_mut(taken..end).unwrap_or_default())
             .await?;

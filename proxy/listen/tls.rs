@@ -151,6 +151,7 @@ fn client_from_handshake(
             return Err(Rejection::Subject { client });
         }
     };
+
     tls.certificate = certificate.cloned();
     // A load balancer that encrypts again has seen the real client.
     if !tls.fields.has_handshake() {
@@ -169,6 +170,7 @@ fn client_from_handshake(
         tls.fields = TlsFields::new(version, connection.server_name(), certificate)
             .with_cipher(&openssl_name(cipher.unwrap_or_default()));
     }
+
     let mut socket = TlsSocket::server(stream);
     match limit {
         Some(RecordLimit::Ours(bytes)) => socket.limit_records(bytes),

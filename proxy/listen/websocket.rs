@@ -37,6 +37,7 @@ pub(super) async fn accept_websocket(
     let answer = read_request(&mut client, &mut bytes, negotiation)
         .await?
         .and_then(|request| answer(&request, settings));
+
     match answer {
         Ok(response) => {
             let mut text = Vec::new();
@@ -128,6 +129,7 @@ async fn read_request(
         if client.take((most - known) as u64).read_buf(bytes).await? == 0 {
             return Err(Rejection::Left);
         }
+
         // A long line that arrives in small pieces is parsed once.
         let ends_line = bytes.iter().skip(known).any(|&byte| byte == b'\n');
         if (SMALL_REQUEST..MOST_REQUEST).contains(&bytes.len()) && !ends_line {
@@ -136,6 +138,7 @@ async fn read_request(
         if ends_line && !negotiation.http_proxies.is_empty() {
             negotiation.peer = forwarded_for::client(bytes, proxy, negotiation.http_proxies);
         }
+
         if !bytes.first().is_some_and(u8::is_ascii_uppercase) || bytes.starts_with(b"AMQP") {
             let looks_like = looks_like(bytes);
             return Err(Rejection::NotWebSocket { looks_like });
@@ -150,6 +153,7 @@ async fn read_request(
             client.shutdown().await?;
             return Err(Rejection::Left);
         }
+
         match parse(bytes) {
             Ok(None) if bytes.len() < MOST_REQUEST => {}
             Ok(Some((len, request))) => {
@@ -235,6 +239,7 @@ fn answer(request: &Request, settings: &ListenerSettings) -> Result<Response, Ha
         return Err(HandshakeRefusal::NoUpgrade);
     }
     let mut response = switch_protocols(headers).ok_or(HandshakeRefusal::Malformed)?;
+
     let origin = headers.get(ORIGIN).map(HeaderValue::as_bytes);
     let listed = settings.websocket.as_deref().unwrap_or_default();
     let is_foreign = |origin: &&[u8]| {
@@ -247,6 +252,7 @@ fn answer(request: &Request, settings: &ListenerSettings) -> Result<Response, Ha
             String::from_utf8_lossy(name).into(),
         ));
     }
+
     let mut offers = list(headers, SEC_WEBSOCKET_PROTOCOL).peekable();
     if offers.peek().is_some() {
         let known = offers.find_map(|offer| SUBPROTOCOLS.iter().find(|known| **known == offer));
@@ -256,6 +262,7 @@ fn answer(request: &Request, settings: &ListenerSettings) -> Result<Response, Ha
             .headers_mut()
             .insert(SEC_WEBSOCKET_PROTOCOL, chosen);
     }
+
     Ok(response)
 }
 

@@ -53,6 +53,7 @@ pub(super) async fn dial_again<T, F: Future<Output = Result<T, ConnectError>>>(
         let result = timeout_at(deadline, dial()).await;
         let result = result.unwrap_or_else(|_| Err(last_error.unwrap_or_else(&timeout_error)));
         record_attempt(shared, broker, result.as_ref());
+
         let error = match result {
             Ok(dialled) => return Ok(dialled),
             Err(error) => error,
@@ -61,6 +62,7 @@ pub(super) async fn dial_again<T, F: Future<Output = Result<T, ConnectError>>>(
             shared.services.metrics.upstream_error(error.reason());
             return Err(error);
         }
+
         last_error = Some(error);
         sleep(REDIAL).await;
     }

@@ -81,16 +81,19 @@ impl<S: Socket> Directions<S> {
             let has_moved = !forwarder.is_idle(round, sockets.sender.as_deref())
                 && forwarder.run(round, sockets);
             from = from.other();
+
             // The other forwarder has found its socket empty in this round, and that socket will wake the task.
             if !is_first_run && self.forwarders.of(from).needs_only_input(round) {
                 return;
             }
+
             // The other forwarder has not run yet, or this move may have unblocked it.
             if is_first_run || has_moved {
                 is_first_run = false;
                 idle_runs = 0;
                 continue;
             }
+
             // Even without a step, the gate may have written frames for the other direction.
             if idle_runs == MAX_IDLE_RUNS || !round.gate.pending(from) {
                 return;

@@ -161,6 +161,7 @@ pub(crate) fn serve_client(
     let record = shared.new_record(peer);
     record.reached(Milestone::Accepted, None);
     let (connection, _) = record.client();
+
     let (slot, others) = Counted::new(shared.memory().clients());
     let unidentified = &shared.services.pending_clients.unidentified;
     if let most @ 1.. = shared.flags.max_connections
@@ -170,9 +171,11 @@ pub(crate) fn serve_client(
     {
         return record.close_early(Ending::ours(Reason::TooManyConnections), Some(ceiling));
     }
+
     let deadline = Instant::now() + shared.flags.handshake_timeout;
     let unidentified_slot = UnidentifiedSlot::new(unidentified, connection);
     let handshake = Handshake::until(deadline, Some(unidentified_slot));
+
     let (without_broker, _) = Counted::new(&shared.services.pending_clients.without_broker);
     let memory = shared.memory();
     let cost = route.client_cost();
@@ -184,6 +187,7 @@ pub(crate) fn serve_client(
             _memory: memory.reserve(cost.of_dial()),
         },
     };
+
     let context = Arc::clone(shared);
     let route = Arc::clone(route);
     let starting = async move {
@@ -193,6 +197,7 @@ pub(crate) fn serve_client(
         pump.keep_slot(slot);
         Some(pump)
     };
+
     let starting = start_eviction::within_memory(shared, (connection, peer), starting);
     let connections = &shared.services.lifecycle.connections;
     connections.spawn(run_relay(starting));
@@ -222,6 +227,7 @@ async fn establish<S: Socket>(
     let mut pump = started.pump;
     let mut dial = started.dial;
     let mut dialled = started.dialled;
+
     loop {
         let result = match dialled.take() {
             Some(result) => *result,
@@ -239,6 +245,7 @@ async fn establish<S: Socket>(
                 (PumpEvent::TlsRefused(fault), _) => Err(broker_lost(shared, fault)),
             },
         };
+
         match result {
             Ok(dialled) => {
                 pump.attach(dialled);
@@ -254,10 +261,12 @@ async fn establish<S: Socket>(
                     }
                     _ => warn!(connection, %peer, %broker, reason, %error, "broker unreachable"),
                 }
+
                 pump.end_without_broker(Ending::by(Side::Broker, Reason::UpstreamUnreachable));
             }
         }
     }
+
     pump.close();
     None
 }

@@ -164,21 +164,25 @@ impl<S: Socket> Pump<S> {
             self.record.incident(Incident::Evicted, Some(&*self.gate));
             self.handle(ClosingEvent::EvictionReported);
         }
+
         let mut meter = self.record.meter();
         let event = self.poll_turn(cx, &mut meter);
         self.directions.record_messages(&meter);
         let carried = SIDES.map(|from| self.directions.of(from).take_carried());
         self.record.add_turn(&meter, carried, &mut *self.gate);
+
         if self.record.is_traced() {
             self.trace(cx);
         }
         if !self.closing.has_not_begun() {
             self.report_broker_leaving();
         }
+
         // The failure of TLS is logged even if it has ended the connection.
         if event.is_ready() || !self.closing.is_over() {
             return event;
         }
+
         // TLS sends a close_notify if the socket takes it at once.
         for to in SIDES {
             self.directions.shut(cx, to);
@@ -290,6 +294,7 @@ impl<S: Socket> Pump<S> {
         if self.closing.is_over() {
             return Poll::Pending;
         }
+
         if let Err(fault) = self.move_bytes(cx, meter) {
             return Poll::Ready(PumpEvent::TlsRefused(fault));
         }
@@ -300,10 +305,12 @@ impl<S: Socket> Pump<S> {
         if self.directions.need_broker() {
             return Poll::Ready(PumpEvent::NeedsBroker);
         }
+
         self.check_handshake(cx);
         if self.closing.is_over() {
             return Poll::Pending;
         }
+
         let now = Instant::now();
         if let Some(end) = self.rest.end_turn(now) {
             self.timers.set_at_latest(Deadline::Rest, end);
@@ -314,6 +321,7 @@ impl<S: Socket> Pump<S> {
         if awaits_batch {
             self.timers.set_at_latest(Deadline::Batch, now + BATCH_WAIT);
         }
+
         self.check_ends(cx, meter, now);
         self.check_timers(cx, now);
         Poll::Pending
@@ -357,6 +365,7 @@ impl<S: Socket> Pump<S> {
             if let Some(fault) = self.report_faults() {
                 return Err(fault);
             }
+
             // Each of these may change what the directions can do, so the later ones wait for the next round.
             let runs_again = self.advance_closing(cx)
                 || self.reconsider_quotas()
@@ -402,18 +411,21 @@ impl<S: Socket> Pump<S> {
                 return true;
             }
         }
+
         if self.closing.is_draining()
             && let (shutdown, parts) = self.split()
             && shutdown.advance(cx, parts)
         {
             return true;
         }
+
         if self.closing.is_finishing_frames()
             && self.directions.both().iter().all(|it| it.is_quiet())
             && self.directions.unsent_to_broker(&self.closing) == 0
         {
             self.handle(ClosingEvent::NothingInFlight);
         }
+
         // A client whose stream has ended before any of it was forwarded gets no broker connection.
         let needs_no_broker = self.closing.stream(Side::Client) == StreamState::Sent
             && self.directions.socket(Side::Broker).is_none()
@@ -469,6 +481,7 @@ impl<S: Socket> Pump<S> {
         let Some(handshake) = &mut self.handshake else {
             return;
         };
+
         let info = self.gate.info();
         if info.is_accepted {
             self.handshake = None;
@@ -480,11 +493,13 @@ impl<S: Socket> Pump<S> {
             }
             return;
         }
+
         handshake.update(info.phase, has_spoken, self.closing.is_lingering());
         let pacer = self.directions.pacer();
         if pacer.as_ref().is_some_and(|it| it.holds_names()) {
             handshake.allow_eviction();
         }
+
         if let Poll::Ready(ending) = handshake.poll(cx) {
             self.record
                 .exceeded(handshake.exceeded(), Some(&*self.gate));
@@ -501,6 +516,7 @@ impl<S: Socket> Pump<S> {
             self.timers
                 .set_at_latest(Deadline::Linger, now + self.shared.flags.linger);
         }
+
         if self.directions.need_watch() {
             let awaits = self.directions.both().map(Forwarder::awaits);
             let watch = self
@@ -514,6 +530,7 @@ impl<S: Socket> Pump<S> {
                 return cx.waker().wake_by_ref();
             }
         }
+
         let Poll::Ready(deadline) = self.timers.poll(cx) else {
             return;
         };
@@ -538,6 +555,7 @@ impl<S: Socket> Pump<S> {
             Deadline::DrainReached => self.shutdown.set_due(),
             Deadline::Batch => self.directions.end_batches(),
         }
+
         // The timer may have caused output, and the next timer is not being waited for yet.
         cx.waker().wake_by_ref();
     }
@@ -580,6 +598,7 @@ impl<S: Socket> Pump<S> {
         let Some(watch) = &mut self.watch else {
             return;
         };
+
         let snapshots = self.directions.snapshots(|it| it.status().acknowledged);
         let findings = watch.look(
             &snapshots,
@@ -587,6 +606,7 @@ impl<S: Socket> Pump<S> {
             self.shared.memory(),
             now,
         );
+
         for side in SIDES {
             if let Some(reason) = self
                 .directions
@@ -599,6 +619,7 @@ impl<S: Socket> Pump<S> {
                     .set(Deadline::Linger, Some(now + self.shared.flags.linger));
             }
         }
+
         if findings.client >= ClientState::Stalled {
             self.gate.handle_event(RelayEvent::ClientStalled);
         }

@@ -61,6 +61,7 @@ pub(super) async fn start_client(
     negotiation.needs_destination = peer.ip().is_loopback()
         || route.proxy_header.is_some()
         || route.destination.upstream().is_none();
+
     let mut ticket = needs.ticket;
     let for_client = ticket.as_mut().filter(|_| route.incoming.tls.is_some());
     let negotiated = shared
@@ -74,6 +75,7 @@ pub(super) async fn start_client(
         .await;
     drop(needs.handshake);
     record.set_peer(negotiation.peer);
+
     let incoming = match negotiated {
         Ok(Ok(incoming)) => incoming,
         Ok(Err(_)) if negotiation.exceeded.is_some() => {
@@ -90,11 +92,13 @@ pub(super) async fn start_client(
             return None;
         }
     };
+
     let origin = incoming.origin;
     record.set_hop(origin.hop);
     let leg = BrokerLeg::of(route, &origin.hop);
     let broker = leg.broker.clone();
     record.await_answer(leg);
+
     let settings = shared.settings();
     let opening = Opening {
         settings: &settings,
@@ -108,6 +112,7 @@ pub(super) async fn start_client(
     if route.incoming.websocket.is_some() {
         record.reached(Milestone::WebSocket, None);
     }
+
     let buffer = shared.memory().first_buffers().from_broker;
     let sizes = BrokerSizes::like(incoming.stream.socket(), buffer);
     let has_broker_tls = route.tls.is_some();
@@ -129,6 +134,7 @@ pub(super) async fn start_client(
             None => dial,
         }
     }));
+
     let sockets = SocketFacts {
         is_broker_plain: !has_broker_tls,
         is_remote: is_remote(&opening, &record),
@@ -182,6 +188,7 @@ async fn reject(
             Ending::by(Side::Client, Reason::Tls)
         }
     };
+
     // Health checks close or reset their connection, often. They are not worth a warning.
     if !matches!(ending.reason, Reason::Closed | Reason::Reset) {
         let (connection, peer) = record.client();
@@ -190,6 +197,7 @@ async fn reject(
         record.list(ClientRejected, &rejection.to_string());
     }
     record.close_early(ending, None);
+
     handshake.set_deadline(Instant::now() + shared.flags.linger);
     // The client has been sent the reason. Whether it reads the reason makes no difference.
     let _ = shared
@@ -292,6 +300,7 @@ fn log_unknown(record: &ConnectionRecord, first_bytes: &[u8], treatment: OnUnkno
         _ if may_carry_messages(first_bytes) => None,
         _ => Some("--on-unknown forward lets it pass, without any limit"),
     };
+
     let (action, hint) = match treatment {
         OnUnknown::Close => ("close", remedy.map(str::to_owned)),
         OnUnknown::Forward => {
@@ -300,6 +309,7 @@ fn log_unknown(record: &ConnectionRecord, first_bytes: &[u8], treatment: OnUnkno
             ("forward", Some(hint))
         }
     };
+
     warn!(connection, %peer, looks_like, action, hint = hint.as_deref(), "unknown protocol");
     let text = hint.map_or(looks_like.to_owned(), |hint| {
         format!("{looks_like}: {hint}")
@@ -334,6 +344,7 @@ async fn await_greeting<S: Socket>(
             let Ok(BrokerConnection { broker, .. }) = &mut **result else {
                 return;
             };
+
             let greeted = read(greeting, broker).await;
             if greeted.is_err_and(|reason| reason != Reason::Closed) {
                 let fault = greeting.take_fault();
@@ -346,6 +357,7 @@ async fn await_greeting<S: Socket>(
             }
         }
     }
+
     pending().await
 }
 
@@ -376,6 +388,7 @@ async fn detect_protocol<S: Socket>(
         ProtocolChoice::Auto => None,
         ProtocolChoice::Only(name) => Some(name),
     };
+
     let connected = Instant::now();
     loop {
         read(source, client).await.map_err(|reason| match reason {
@@ -383,6 +396,7 @@ async fn detect_protocol<S: Socket>(
             Reason::Tls => Ending::by(Side::Client, Reason::Reset),
             _ => Ending::by(Side::Client, reason),
         })?;
+
         let reason = match (detect(source.input(), only), shared.flags.on_unknown) {
             (Detection::Known(protocol), _) => {
                 sockets.has_client_paused = has_paused(client, connected.elapsed());

@@ -25,6 +25,7 @@ pub(super) fn within_memory<T, F: Future<Output = Option<T>>>(
     let memory = shared.memory();
     let stall = memory.is_limited().then(|| memory.stall(0));
     let mut running = Some((Box::pin(start), stall));
+
     poll_fn(move |cx| {
         if let Some((_, Some(stall))) = &mut running
             && stall.poll_closed(cx).is_ready()
@@ -32,12 +33,14 @@ pub(super) fn within_memory<T, F: Future<Output = Option<T>>>(
             // This closes the sockets.
             running = None;
         }
+
         if shared.memory().await_emergency(cx).is_some() {
             return Poll::Pending;
         }
         if let Some((start, _)) = &mut running {
             return start.as_mut().poll(cx);
         }
+
         let record = ConnectionRecord::new(&shared.services, connection, peer);
         record.incident(Incident::Evicted, None);
         record.close_early(Ending::ours(Reason::TooManyConnections), None);

@@ -57,6 +57,7 @@ impl Milestone<'_> {
         if !MILESTONES.take() {
             return;
         }
+
         let plain = |message| connection_line!(debug, fields, "{message}");
         let with_broker =
             |message, broker: &dyn Display| connection_line!(debug, fields, %broker, "{message}");
@@ -69,6 +70,7 @@ impl Milestone<'_> {
                 "{message}"
             );
         };
+
         match self {
             Self::Accepted => plain("connection accepted"),
             Self::Tls(opening) => {

@@ -65,6 +65,7 @@ impl Incident<'_> {
             connection_line!(warn, fields, error, "{kind}");
             (kind, error.to_owned())
         };
+
         match self {
             Self::Unresponsive => closed(
                 ProblemKind::Unresponsive,

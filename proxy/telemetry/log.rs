@@ -121,6 +121,7 @@ where
     let levels = Targets::new()
         .with_default(log.level)
         .with_target(debug::TARGET, Level::TRACE);
+
     match log.format {
         LogFormat::Text => Box::new(
             builder

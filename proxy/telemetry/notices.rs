@@ -30,6 +30,7 @@ pub(crate) fn report_notice(
     fields: &ConnectionFields<'_>,
 ) {
     let list = |kind, text: &str| services.traffic.problems().add(kind, fields, text);
+
     match notice {
         Notice::OtherAddresses(addresses) => {
             let kind = ProblemKind::OtherAddress;

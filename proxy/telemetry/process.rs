@@ -16,6 +16,7 @@ pub(super) fn render(started: SystemTime, text: &mut String) {
     let field = |number| stat_field(&stat, number);
     let ticks = field(USER_TICKS).zip(field(SYSTEM_TICKS));
     let started = started.duration_since(UNIX_EPOCH).ok();
+
     let metrics = [
         (
             "process_cpu_seconds_total",
@@ -48,6 +49,7 @@ pub(super) fn render(started: SystemTime, text: &mut String) {
             started.map(|since| since.as_secs() as f64),
         ),
     ];
+
     for (name, kind, help, value) in metrics {
         if let Some(value) = value {
             _ = writeln!(

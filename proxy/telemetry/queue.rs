@@ -169,6 +169,7 @@ impl LogQueue {
             drop(backlog);
             return io::stderr().write_all(&line);
         }
+
         let urgency = match level {
             Level::DEBUG | Level::TRACE => Urgency::Debug,
             _ => Urgency::Usual,
@@ -179,6 +180,7 @@ impl LogQueue {
             DROPPED_LINES.inc();
             return Ok(());
         }
+
         share.bytes += line.len();
         backlog.lines.push_back((urgency, line));
         let wakes = mem::take(&mut backlog.is_asleep) || level <= Level::WARN;

@@ -77,6 +77,7 @@ impl QuotaEvent {
         let Some((event, message)) = self.restraint.words(self.mode) else {
             return self.report_one_address(services, fields);
         };
+
         let rule = &*self.rule;
         let throttled = &services.metrics.families.throttled;
         throttled
@@ -85,6 +86,7 @@ impl QuotaEvent {
         if !self.is_logged {
             return;
         }
+
         let (lost_bytes, lost, burst) = match &self.restraint {
             Restraint::Ended(bytes) => (*bytes, bytes.is_none().then_some("unknown"), None),
             Restraint::Overflow(burst) => (None, None, burst.as_deref()),
@@ -93,6 +95,7 @@ impl QuotaEvent {
         let detail = burst.map_or(rule.to_owned(), |burst| {
             format!("{rule}; {burst} would hold the backlog")
         });
+
         services
             .traffic
             .problems()

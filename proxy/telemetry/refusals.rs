@@ -151,6 +151,7 @@ impl RefusalTable {
         if is_full && !self.clients.contains_key(&client) {
             return Some(line);
         }
+
         let addresses = self.clients.entry(client).or_default();
         let mut key = line.key();
         if addresses.len() >= MOST_ADDRESSES && !addresses.contains_key(&key) {
@@ -161,6 +162,7 @@ impl RefusalTable {
             repeats.add(line);
             return None;
         }
+
         if !is_full {
             let repeats = RepeatedRefusals {
                 since: now,
@@ -289,6 +291,7 @@ impl RefusalLine {
             None if outcome.is_some() => "pre-settled messages not accepted",
             None => "messages dropped after detach",
         };
+
         warn!(
             connection = self.connection,
             peer = %self.peer,

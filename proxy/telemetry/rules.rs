@@ -101,12 +101,14 @@ impl RuleMetrics {
             table.sizes.entry(key).and_modify(|sizes| sizes.fill(0));
             table.dated.remove(&RuleName::of(rule).to_string());
         }
+
         for assigned @ AssignedNote { note, rule, size } in &reassignment.assigned {
             table.date(rule, assigned.passed_size(), note.at);
             // The metrics leave out the messages of earlier starts.
             let Some(since_start) = note.at.checked_duration_since(started) else {
                 continue;
             };
+
             let period = since_start.as_secs() / u64::from(RULE_PERIOD);
             let (key, age) = (
                 table.key_of(rule, note.direction),
@@ -148,6 +150,7 @@ impl RuleMetrics {
         table
             .dated
             .extend(names.filter_map(|name| dated.remove_entry(&name)));
+
         let mut earlier = std::mem::take(&mut table.sizes);
         for direction in Direction::ALL {
             let mut rules = Vec::from_iter(policy.usage().filter(|it| it.direction == direction));
@@ -172,6 +175,7 @@ impl RuleMetrics {
             }
         }
         earlier.keys().for_each(|key| self.remove_series(key));
+
         let is_dry_run = (policy.mode() == Mode::DryRun).to_string();
         self.families.limits_info.reset();
         let labels = [&provenance(policy).digest, &is_dry_run];

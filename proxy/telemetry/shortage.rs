@@ -129,13 +129,16 @@ impl MemoryLimit {
             Pressure::None if memory.permits().are_awaited() => ShortageLevel::NoLoans,
             Pressure::None => ShortageLevel::None,
         };
+
         let fitting_clients = room.fitting_clients(self.cost);
         gauges.pressure.set(level as i64);
         gauges.fitting_clients.set(clamped(fitting_clients));
+
         let hint = || hint(limit, fitting_clients);
         let problem = (level >= ShortageLevel::NoClients).then(hint);
         let problems = services.traffic.problems();
         problems.replace(SHORT, problem.into_iter());
+
         if level > logged.level || level < logged.level && logged.at.elapsed() > LOG_INTERVAL {
             let (used_bytes, limit) = (memory.used(), limit.bytes);
             if level == ShortageLevel::None {

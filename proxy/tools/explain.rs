@@ -46,6 +46,7 @@ pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
             _ => flags.push(word.clone()),
         }
     }
+
     let (line, of_flags) = cli::read(flags.into_iter());
     faults.extend(of_flags);
     let mut text = selectors.join(",");
@@ -59,6 +60,7 @@ pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
             "explain: add --running to ask the sizegate on {address}"
         ));
     }
+
     let message = Message::parse(&text).map_err(|fault| {
         let meant = corrected(&text, "KEY");
         faults.push(match meant.map(|it| Message::parse(&it).map(|_| it)) {
@@ -70,10 +72,12 @@ pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
     let (Ok(message), []) = (message, &faults[..]) else {
         return Err(EarlyExit::usage(faults));
     };
+
     if is_running {
         let protocol = line.has("--protocol").then_some(line.flags.protocol);
         return explain_running(listen, protocol, &message);
     }
+
     let setup = Setup::check(&line)?;
     let mut limits = LIMITS.into_iter().chain([cli::ON_OVERSIZE_FOR]);
     Ok(match limits.any(|flag| setup.declaration.line.has(flag)) {
@@ -127,6 +131,7 @@ impl Message {
                 return Err(format!("`{part}` does not describe a message"));
             }
         }
+
         if let Some(vhost) = names.get_mut("vhost") {
             *vhost = vhost.replace("%2F", "/").replace("%2f", "/");
         }
@@ -161,6 +166,7 @@ impl Setup {
             sends.then_some((Direction::ToBroker, &spec.send_rules)),
             receives.then_some((Direction::ToClient, &spec.receive_rules)),
         ];
+
         let mut paragraphs = Vec::new();
         for (direction, rules) in directions.into_iter().flatten() {
             let mut answers = self.answers(message, direction);
@@ -177,6 +183,7 @@ impl Setup {
                     .map(|(answer, protocol)| paragraph(answer, protocol)),
             );
         }
+
         let syntax = syntaxes_of(self.flags.protocol)
             .first()
             .copied()
@@ -192,6 +199,7 @@ impl Setup {
             };
             paragraphs.push(format!("{}: {rule}{}", kind.name(), other_rules(&choice)));
         }
+
         if let Some(choice) = explain_action(&self.settings.policy, &question) {
             let action = match choice.rule.map_or(spec.on_oversize, |it| it.value) {
                 OnOversize::Reject => "reject",
@@ -202,6 +210,7 @@ impl Setup {
             let others = other_rules(&choice);
             paragraphs.push(format!("over the limit: {action}, set by {rule}{others}"));
         }
+
         if spec.mode == Mode::DryRun {
             paragraphs.push("--dry-run: larger messages are logged and forwarded".to_owned());
         }
@@ -244,6 +253,7 @@ impl Setup {
                 label,
             )
         };
+
         let mut answers = Vec::from_iter(syntaxes_of(self.flags.protocol).into_iter().map(answer));
         if let [_, (amqp091, _), (amqp10, label)] = &mut answers[..]
             && amqp091.limit == amqp10.limit
@@ -309,6 +319,7 @@ fn other_lines<'a>(rules: impl Iterator<Item = (&'a str, &'a str)> + Clone) -> S
         .filter(|&(_, reason)| !is_matching(reason))
         .count()
         <= MAX_UNMATCHED;
+
     let (mut lines, mut undecided, mut mismatches) = (Vec::new(), BTreeMap::<_, usize>::new(), 0);
     for (rule, reason) in rules {
         match Relevance::of(reason) {
@@ -317,6 +328,7 @@ fn other_lines<'a>(rules: impl Iterator<Item = (&'a str, &'a str)> + Clone) -> S
             _ => lines.push(format!("{rule}: {reason}")),
         }
     }
+
     let other_rules = |count| counted(count, "other rule");
     lines.extend(
         undecided

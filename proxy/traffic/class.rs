@@ -174,6 +174,7 @@ impl SizeClass {
                 || other.has_several_shapes
                 || shape(known) != shape(address);
         }
+
         self.has_several_users |=
             other.has_several_users || self.largest.user() != other.largest.user();
         let (own, theirs) = (&self.largest, &other.largest);
@@ -184,6 +185,7 @@ impl SizeClass {
             peer: own.peer != theirs.peer,
             aliases: false,
         });
+
         self.add_routes(&other.routes);
         let is_one_client = !self.hidden.user && !self.hidden.client && self.routes.len() <= 1;
         self.broker_limit = match self.broker_limit.zip(other.broker_limit) {
@@ -191,6 +193,7 @@ impl SizeClass {
             _ if is_one_client && other.last_seen > self.last_seen => other.broker_limit,
             both => both.map(|(own, theirs)| own.max(theirs)),
         };
+
         self.last_seen = self.last_seen.max(other.last_seen);
         self.smallest = self.smallest.min(other.smallest);
         self.smallest_sample = self.smallest_sample.min(other.smallest_sample);
@@ -203,6 +206,7 @@ impl SizeClass {
                 self.senders.truncate(MAX_SENDERS);
             }
         }
+
         let recent = self.recent.as_ref().unwrap_or(&self.largest);
         let has_grown = other.largest.size > self.largest.size;
         if order(&other.largest) <= order(&self.largest) {

@@ -164,6 +164,7 @@ impl SizeClasses {
             let key = self
                 .hasher
                 .hash_one((name, limit, note.verdict, note.syntax));
+
             let band = Band::of(note);
             let table = self.tables.entry((band, detail)).or_default();
             if let Some(known) = table.classes.get_mut(&key) {
@@ -180,6 +181,7 @@ impl SizeClasses {
                 novelty = Novelty::New;
             }
         }
+
         unreachable!("the last detail has room for each size")
     }
 

@@ -394,6 +394,7 @@ impl ListedClients {
                 .get(listed.index)
                 .map(|it| lock(&it.peaks).clone());
             let missed_at = listed.presence.as_deref().map_or(0, Presence::missed_at);
+
             ClientRow {
                 sums,
                 peaks: largest.unwrap_or_default(),

@@ -62,6 +62,7 @@ fn sample_of(large: &LargeMessage, limits: Option<&Limits>) -> SampledMessage {
             has_own_id: true,
         };
     };
+
     let mut limit = limits.measure(direction, address, size);
     if !limit.allows(size) {
         // The gate has allowed it, so it has known more of the address, such as the queue of a delivery.

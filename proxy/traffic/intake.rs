@@ -79,6 +79,7 @@ impl Traffic {
             route: connection.route(),
             ..Note::new(sample, fields, connection.reloads)
         });
+
         let novelty = self.add_note(connection, fields, &note);
         if note.verdict == VerdictKind::Allowed {
             // A new address is offered even if it is small: it may displace a user that crowds the list.
@@ -93,6 +94,7 @@ impl Traffic {
                 lock(&self.totals).add_over_default(direction, size);
             }
         }
+
         note
     }
 
@@ -111,6 +113,7 @@ impl Traffic {
             connection.early.truncate(MAX_EARLY);
             return Novelty::Known;
         }
+
         lock(&self.users).note(note, &mut connection.user);
         match note.direction {
             Direction::ToBroker => lock(&self.classes).add(note, fields.connection),

@@ -274,6 +274,7 @@ impl Traffic {
         let has_samples =
             !(connection.samples.is_empty() && connection.early.is_empty()) && fields.is_accepted;
         let has_messages = meter.messages.as_flattened().iter().any(|&count| count > 0);
+
         if has_messages || has_samples {
             let row = self.clients.add(connection, meter, || *fields);
             let may_need_row = connection.user.add(meter);
@@ -285,6 +286,7 @@ impl Traffic {
                 connection.sampler.begin_anew(&self.sampling);
             }
         }
+
         if !connection.early.is_empty() && fields.is_accepted {
             self.add_early(connection, &fields);
         }

@@ -124,6 +124,7 @@ impl Reassignment {
             .filter(|(_, old, new)| RuleName::of(&old.rule) != RuleName::of(&new.rule));
         let vacated =
             HashSet::from_iter(moved.map(|(note, old, _)| (note.direction, Arc::clone(&old.rule))));
+
         let assigned = judged.into_iter().filter_map(|(note, old, new)| {
             let size = match note.verdict {
                 VerdictKind::Allowed if !vacated.contains(&(note.direction, old.rule)) => {
@@ -139,6 +140,7 @@ impl Reassignment {
                 size,
             })
         });
+
         Self {
             assigned: assigned.collect(),
             vacated,

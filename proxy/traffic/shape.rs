@@ -64,6 +64,7 @@ pub(crate) fn stem(word: &str) -> Option<&str> {
     if is_version(word) {
         return None;
     }
+
     let (start, rest) = word.split_at(
         word.find(|c: char| c.is_ascii_digit())
             .unwrap_or(word.len()),
@@ -79,6 +80,7 @@ pub(crate) fn stem(word: &str) -> Option<&str> {
     let is_random = word.len() > 15 && (word.len() / 4..word.len() * 3 / 4).contains(&capitals);
     let has_number =
         digits > 1 || digits > 0 && !rest.split_at(1).1.starts_with(char::is_alphabetic);
+
     let stem = match is_numbered && !ends_in_id && !is_random {
         true => start,
         false => start.trim_end_matches(char::is_alphabetic),

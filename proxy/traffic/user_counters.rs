@@ -54,6 +54,7 @@ impl UserCounters {
                 }
             }
         }
+
         has_doubled
     }
 }

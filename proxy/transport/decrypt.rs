@@ -47,6 +47,7 @@ impl<'a, 'b, S: AsyncRead + AsyncWrite + Unpin> RecordSocket<'a, 'b, S> {
                 }
                 read => return Poll::Ready(read),
             }
+
             match connection.read_tls(&mut self) {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return Poll::Pending,
                 read => read?,

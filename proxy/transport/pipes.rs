@@ -53,6 +53,7 @@ impl SplicePipe {
         let Some(PipeEnds { into, .. }) = &self.ends else {
             return Poll::Ready(Ok(0));
         };
+
         // EAGAIN may mean that the pipe is full, so it must not clear the socket's readiness.
         if self.held > 0 {
             return match splice(source, into, len) {
@@ -60,6 +61,7 @@ impl SplicePipe {
                 moved => Poll::Ready(moved.inspect(|moved| self.held += *moved as u32)),
             };
         }
+
         loop {
             ready!(source.poll_read_ready(cx))?;
             let moved = source.try_io(Interest::READABLE, || splice(source, into, len));

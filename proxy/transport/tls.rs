@@ -149,6 +149,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for TlsSocket<S> {
         if let Some(error) = state.error.take() {
             return Poll::Ready(Err(error));
         }
+
         let mut has_read = false;
         while buffer.remaining() > 0 {
             match state.poll_plaintext(cx, buffer.initialize_unfilled()) {
@@ -164,6 +165,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for TlsSocket<S> {
                 Poll::Ready(Ok(0)) | Poll::Pending => break,
             }
         }
+
         Poll::Ready(Ok(()))
     }
 }

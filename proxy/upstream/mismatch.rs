@@ -96,6 +96,7 @@ impl BrokerLeg {
                 if !self.sends_proxy_header {
                     causes.push("a PROXY header (add --send-proxy-protocol)");
                 }
+
                 let causes = causes.join(", ");
                 format!("the broker may expect {causes} or another protocol, such as WebSocket (check --upstream)")
             }

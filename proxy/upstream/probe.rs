@@ -196,6 +196,7 @@ impl BrokerProbes {
             history.handshake = None;
             return Some(port);
         }
+
         let pause = match was_up {
             Some(true) => HANDSHAKE_PAUSE,
             _ => FAILED_HANDSHAKE_PAUSE,
@@ -203,6 +204,7 @@ impl BrokerProbes {
         if history.handshake.is_some_and(|at| at.elapsed() < pause) {
             return None;
         }
+
         history.handshake = Some(Instant::now());
         let tls = timeout(self.connect_timeout, check_tls(route, upstream)).await;
         Some(tls.unwrap_or(Err(ConnectError::Timeout)))
@@ -271,6 +273,7 @@ async fn handshake(
         destination: to,
         hop: Hop { from, to },
     };
+
     let config = |tls: &BrokerTls| {
         let mut config = tls.current();
         if tls.has_issuer() && !config.client_auth_cert_resolver.has_certs() {
@@ -280,6 +283,7 @@ async fn handshake(
         }
         Ok(config)
     };
+
     let mut stream = negotiate(route, broker, &origin, &TlsFields::default(), config).await?;
     // With TLS 1.3, a broker rejects sizegate's certificate only after the handshake. Its alert can
     // still be read if the shutdown fails.

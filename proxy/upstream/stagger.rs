@@ -26,10 +26,12 @@ pub(super) async fn first_connected<T, F: Future<Output = Result<T, ConnectError
     {
         rest.rotate_left(other);
     }
+
     let mut untried = addresses.into_iter();
     let (mut running, mut failed) = (Vec::new(), VecDeque::new());
     let mut cause = ConnectError::Resolve(io::ErrorKind::NotFound.into());
     let mut next = untried.next();
+
     loop {
         running.extend(next.map(|address| (address, Box::pin(open(address)))));
         if running.is_empty() {

@@ -56,6 +56,7 @@ impl Guard {
             self.library_quirks().nack_handling,
             NackHandling::Retries | NackHandling::RetriesAndForgetsConfirms
         );
+
         if message.is_in_transaction {
             // A commit without one of its messages is corrupt data.
             Some(Escalation::RollBack)

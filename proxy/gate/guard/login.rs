@@ -83,6 +83,7 @@ impl Login {
         let mut user = identity(mechanism, message).map(Into::into);
         let mut aliases = Vec::from_iter(authorization_identity(mechanism, message));
         let mut passwords = Vec::new();
+
         let kind = match mechanism {
             Mechanism::Plain => {
                 if let [_, name, password] =
@@ -120,6 +121,7 @@ impl Login {
             }
             Mechanism::Other(_) | Mechanism::MayAddSecurityLayer(_) => LoginKind::Unreadable,
         };
+
         let login = Self {
             kind,
             user,
@@ -186,6 +188,7 @@ impl Guard {
             self.names.is_unverified = login.is_unverified || lacks_certificate;
         }
         self.names.token = login.token.clone().map(Box::new);
+
         let policy = &self.settings.policy;
         let subject = self.presented_subject();
         let is_by_certificate = login.kind == LoginKind::External && subject.is_some();
@@ -195,6 +198,7 @@ impl Guard {
             .chain(certified)
             .chain(login.token.iter().filter_map(|it| it.subject.as_deref()))
             .any(|name| policy.is_local_user(name));
+
         if matches!(login.kind, LoginKind::External | LoginKind::Unreadable) && !is_by_certificate {
             self.refuse_remote(LoginRefusal::Unreadable)?;
         } else if is_local {
@@ -202,6 +206,7 @@ impl Guard {
         } else if login.lacks_user() && !is_by_certificate {
             self.refuse_remote(LoginRefusal::NoUser)?;
         }
+
         self.login = LoginState::Forwarded {
             kind: login.kind,
             is_guest: login.names().any(|name| name == GUEST),

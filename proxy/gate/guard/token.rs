@@ -25,14 +25,17 @@ impl Token {
         if password.len() < MIN_HEADER {
             return None;
         }
+
         let password = String::from_utf8_lossy(password);
         // Some decoders skip white space.
         let joined = password.replace(char::is_whitespace, "");
         if !has_header(&password) && !has_header(&joined) {
             return None;
         }
+
         let mut hasher = DefaultHasher::new();
         hasher.write(joined.as_bytes());
+
         // RabbitMQ takes `client_id` in the absence of `sub`.
         let subject = joined
             .split('.')
@@ -43,6 +46,7 @@ impl Token {
                     .iter()
                     .find_map(|it| claims.get(it)?.as_str().map(Into::into))
             });
+
         Some(Self {
             subject,
             hash: hasher.finish(),

@@ -130,6 +130,7 @@ impl Leftovers {
                 self.known.push_back(frame);
                 continue;
             };
+
             let passed = next.len.min(len);
             if next.is_loss {
                 lost += passed;
@@ -138,11 +139,13 @@ impl Leftovers {
             if next.len == 0 {
                 self.known.pop_front();
             }
+
             len -= passed;
             seen = seen
                 .get(usize::try_from(passed).unwrap_or(usize::MAX)..)
                 .unwrap_or_default();
         }
+
         lost
     }
 

@@ -39,6 +39,7 @@ fn step<P: FrameHandler>(
     if !input.is_empty() {
         refresh(protocol);
     }
+
     // `walk` can store a decision instead of returning a step, and the next pass carries it out. sizegate's own frames
     // never interrupt a forwarded frame, and go out before the stream ends.
     for _ in 0..MAX_DECISIONS {
@@ -56,6 +57,7 @@ fn step<P: FrameHandler>(
             return step;
         }
     }
+
     panic!("the protocol made too many decisions without a step");
 }
 
@@ -132,6 +134,7 @@ fn carry_out<P: FrameHandler>(
         if decision.drop > 0 && decision.replaces() {
             return Some(Step::Withhold(std::mem::take(&mut decision.drop)));
         }
+
         *dropping += std::mem::take(&mut decision.drop);
         if *dropping > 0 {
             // Only the bytes that have arrived are dropped, so that the other side can be sent frames meanwhile.
@@ -147,6 +150,7 @@ fn carry_out<P: FrameHandler>(
                 _ => Step::Withhold(arrived),
             });
         }
+
         if !decision.inject.is_empty() {
             std::mem::swap(inject, &mut decision.inject);
             // These bytes stand for a frame of the peer, so they count as its traffic.
@@ -156,9 +160,11 @@ fn carry_out<P: FrameHandler>(
         if decision.forward > 0 {
             return Some(Step::Forward(std::mem::take(&mut decision.forward)));
         }
+
         if is_blocked(protocol, from) {
             return None;
         }
+
         // All bytes of the decision have moved. Only now may its action run, such as MQTT's answer to a refusal.
         let decision = protocol.stream_mut(from).decision.take();
         let then = decision.and_then(|decision| decision.then);
@@ -169,6 +175,7 @@ fn carry_out<P: FrameHandler>(
             None => stream.unfinished.decision_done(from.direction(), meter),
         }
     }
+
     None
 }
 
@@ -229,6 +236,7 @@ fn walk<P: FrameHandler>(
     if stream.decision.is_some() || owes_too_much || protocol.must_wait(from) {
         return Some(Step::Wait);
     }
+
     // The frame boundaries are lost. That is tolerated only while no message can be refused.
     if protocol.guard().is_unread() {
         return Some(match input.len() {
@@ -236,6 +244,7 @@ fn walk<P: FrameHandler>(
             len => Step::Forward(len as u64),
         });
     }
+
     // One step for many small frames costs the relay one write. So this collects either a run of forwarded frames, or
     // dropped frames with at most one other frame after them.
     let mut run = 0;
@@ -254,11 +263,13 @@ fn walk<P: FrameHandler>(
             }
             Err(halt) => break halt,
         }
+
         // Frames that were written because of this frame are sent directly after it.
         if protocol.has_frames_for(from.other()) {
             break Halt::NeedMore(1);
         }
     };
+
     if dropped > 0 {
         // Any other halt can be forgotten. It recurs when the frame is read again, or the protocol has stored its effect.
         let mut next = match halt {
@@ -270,6 +281,7 @@ fn walk<P: FrameHandler>(
         protocol.stream_mut(from).decision = Some(next);
         return None;
     }
+
     let step = match halt {
         Halt::NeedMore(len) => Some(Step::More(len)),
         Halt::Wait => Some(Step::Wait),
@@ -300,12 +312,14 @@ fn walk<P: FrameHandler>(
         }
         Halt::Over => None,
     };
+
     if step.is_some() {
         protocol.has_read_all(from);
     }
     if run > 0 {
         return Some(Step::Forward(run as u64));
     }
+
     // If sizegate's own frames are due, return no step, so that they go out before the relay sleeps.
     step.filter(|_| !can_send(protocol, from.other()))
 }

@@ -214,10 +214,12 @@ impl Closing {
                 self.advance_to(ClosingStage::Over);
             }
         }
+
         self.end_useless_streams();
         if self.sides.client.is_exhausted && self.sides.broker.is_exhausted && self.is_whole() {
             self.advance_to(ClosingStage::Over);
         }
+
         let is_open = |side| self.stream(side) == StreamState::Open && !self.has_left(side);
         debug_assert!(self.ending.is_some() || is_open(Side::Client) && is_open(Side::Broker));
         debug_assert!(!self.is_lingering() || self.ending.is_some());

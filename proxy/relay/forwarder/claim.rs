@@ -75,6 +75,7 @@ impl Claim {
             self.stop_waiting();
             return Poll::Ready(slice.max(1));
         }
+
         let fit = match broker.and_then(S::window) {
             Some(room) if room < slice.into() => WindowFit::MayBlock,
             _ => WindowFit::Fits,
@@ -91,21 +92,25 @@ impl Claim {
             (Some(_), _) => Some(Precedence::Again),
             (None, _) => Some(Precedence::First),
         };
+
         if let Some(precedence) = precedence {
             let (permit, since) = (permits.request(precedence, fit), Instant::now());
             self.set(ClaimState::Waiting { permit, since });
         }
+
         if self.has_permit(cx)
             && let Some(ClaimState::Waiting { permit, .. }) = self.0.take().map(|state| *state)
         {
             self.hold(permit, Instant::now());
             return Poll::Ready(slice);
         }
+
         // A client that has left needs no permit, because reading its last bytes frees its connection.
         if client.disconnect_reason().is_some() {
             self.stop_waiting();
             return Poll::Ready(slice);
         }
+
         Poll::Pending
     }
 
@@ -123,6 +128,7 @@ impl Claim {
         );
         // At the end of a time slice, a socket is pending although it has input.
         let is_drained = awaits == Awaited::Input && has_budget_remaining();
+
         match (self.0.as_deref(), awaits) {
             (Some(ClaimState::Waiting { permit, since }), Awaited::Input) => {
                 let pause = permit.may_block().map_or(MAX_PAUSE, |_| 2 * (now - *since));
@@ -139,10 +145,12 @@ impl Claim {
             }
             _ => {}
         }
+
         let Some(ClaimState::Granted { permit, since }) = self.0.as_deref_mut() else {
             return None;
         };
         permit.set_blocked(is_blocked);
+
         let expiry = match (is_blocked, is_drained) {
             (true, _) => *since + BLOCKED_HOLD,
             (false, true) if memory.permits().has_room_for_slow_senders() => *since + HOLD,
@@ -153,6 +161,7 @@ impl Claim {
         if now < expiry {
             return Some(expiry);
         }
+
         self.set(match is_blocked {
             true => ClaimState::Expired,
             false => ClaimState::Slow {

@@ -91,6 +91,7 @@ impl Core {
                 GateInput::Delay | GateInput::Await => &[],
                 GateInput::Step(step) => break step,
             };
+
             let step = match (gate.step(self.from, shown, recorder, inject), gate_input) {
                 (Step::More(_), GateInput::Delay) => return Ruling::Delayed,
                 (Step::More(_), GateInput::Await) => Step::Wait,
@@ -105,11 +106,13 @@ impl Core {
                 }
                 (step, _) => step,
             };
+
             break match &mut self.pacer {
                 Some(pacer) => pacer.review(step, shown, gate, recorder, inject),
                 None => step,
             };
         };
+
         self.run = match step {
             Step::Forward(bytes @ 1..) => Run::Forward(bytes),
             Step::Withhold(bytes @ 1..) => Run::Withhold(bytes),

@@ -183,6 +183,7 @@ impl<S: Socket> Forwarder<S> {
         if self.sink.is_full() || self.sink.is_blocked() {
             ready!(self.sink.poll_flush(round.cx, sockets.receiver()));
         }
+
         let from = self.core.from();
         let input = self.source.input();
         let mut inject = Vec::new();
@@ -194,6 +195,7 @@ impl<S: Socket> Forwarder<S> {
             ready!(self.poll_delayed(round, sockets));
             return Poll::Ready(None);
         };
+
         self.source.answered(step);
         match step {
             // The core keeps these, and the next moves carry them out.
@@ -258,10 +260,12 @@ impl<S: Socket> Forwarder<S> {
             // The broker has not been dialled yet.
             return self.wait_for(Awaited::Input, round.cx, sockets);
         };
+
         let source = &mut self.source;
         let sink = &mut self.sink;
         let arrival = source.poll_receive(round.cx, need, sender, sink, receiver, round.memory);
         let arrival = ready!(arrival);
+
         self.is_caught_up = false;
         match (arrival, need) {
             (Arrival::Input, _) => {}
@@ -325,6 +329,7 @@ impl<S: Socket> Forwarder<S> {
         let ((Some(sender), receiver), Some(pacer)) = (sockets.both(), self.core.pacer()) else {
             unreachable!("only a client with a pacer is delayed");
         };
+
         self.source.answered(Step::Wait);
         let findings = self.source.read_ahead(
             round.cx,
@@ -336,6 +341,7 @@ impl<S: Socket> Forwarder<S> {
         if pacer.looked_ahead(findings, round.gate) {
             return Poll::Ready(());
         }
+
         let awaited = if findings.is_full {
             Awaited::RateAndMemory
         } else {
@@ -367,6 +373,7 @@ impl<S: Socket> Forwarder<S> {
         if discarded > 0 {
             round.report(ClosingEvent::Discarded(from, discarded));
         }
+
         // Reading continues while the sink is blocked, because some peers read only after they have written everything.
         if round.closing.stream(from) == StreamState::Flushing
             && self
@@ -380,6 +387,7 @@ impl<S: Socket> Forwarder<S> {
         if round.closing.shuts(from) {
             self.sink.shut(round.cx, sockets.receiver());
         }
+
         if round.closing.is_exhausted(from) {
             return Poll::Pending;
         }
@@ -387,6 +395,7 @@ impl<S: Socket> Forwarder<S> {
             self.awaits = Awaited::Gate;
             return Poll::Pending;
         }
+
         // Without a broker there is no further input.
         let (Some(sender), _) = sockets.both() else {
             return Poll::Pending;

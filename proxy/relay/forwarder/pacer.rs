@@ -88,6 +88,7 @@ impl Pacer {
                     max_ahead: ReadAhead::max_len(shared.memory().budget()),
                 })
             };
+
             let pacer = pacer.get_or_insert_with(new);
             pacer.tenant.apply(Arc::clone(policy), gate);
         }
@@ -133,15 +134,18 @@ impl Pacer {
             *inject = own;
             return GateInput::Step(step);
         }
+
         (self.role, self.passed) = (None, Passed::read(meter, gate));
         if input.is_empty() {
             return GateInput::Bytes(0);
         }
+
         let now = self.tenant.throttle().now();
         let safe = self.tenant.safe_len(now);
         if safe >= input.len() && !self.tenant.throttle().counts_bytes() {
             return GateInput::Bytes(safe);
         }
+
         let (len, role) = match gate.outline(input) {
             Outline::Frame(len, role) => (len, Some(role)),
             Outline::Part(len) => (len, None),
@@ -156,6 +160,7 @@ impl Pacer {
                 return GateInput::Delay;
             }
         }
+
         self.role = role;
         GateInput::Bytes(len.max(safe))
     }
@@ -174,6 +179,7 @@ impl Pacer {
         if has_begun && role == Some(FrameRole::Message) {
             self.tenant.throttle().begun();
         }
+
         let after = Passed::read(meter, gate);
         debug_assert!(
             after.messages >= before.messages,
@@ -183,6 +189,7 @@ impl Pacer {
             after.messages - before.messages,
             after.released - before.released,
         );
+
         let needs_free = self.tenant.throttle().counts_bytes() || self.has_overflowed;
         self.free = match step {
             Step::Forward(len) if role.is_some() && needs_free => control_len(gate, shown, len),
@@ -195,6 +202,7 @@ impl Pacer {
         if !has_begun {
             return step;
         }
+
         // The step may forward the client's names.
         self.tenant.update(gate);
         if self.tenant.is_held() {
@@ -205,6 +213,7 @@ impl Pacer {
             self.held_step = Some((step, std::mem::take(inject)));
             return Step::Wait;
         }
+
         step
     }
 
@@ -281,6 +290,7 @@ impl Pacer {
     ) -> Consequence {
         let is_delayed = matches!(awaits, Awaited::Rate | Awaited::RateAndMemory);
         let is_ending = closing.is_draining() || closing.is_lingering();
+
         self.tenant.update(gate);
         if !is_delayed {
             self.tenant.throttle().stand_back();
@@ -288,6 +298,7 @@ impl Pacer {
         if is_ending {
             self.tenant.leave_places();
         }
+
         if let Some(rule) = self.tenant.take_expired_hold() {
             self.held_step = None;
             let gate_has_words = gate.reject_client(&rule);
@@ -296,6 +307,7 @@ impl Pacer {
                 false => Consequence::Rejected,
             };
         }
+
         if is_delayed && closing.has_left(Side::Broker) {
             // The backlog has no receiver, and must not be counted as if it had.
             closing.handle(
@@ -304,11 +316,13 @@ impl Pacer {
             );
             return Consequence::RunAgain;
         }
+
         // Messages that still wait at the end of the connection would be lost.
         let needs_overdraft = is_ending || closing.has_left(Side::Client);
         if needs_overdraft && self.tenant.throttle().allow_overdraft(Overdraft::All) {
             return Consequence::RunAgain;
         }
+
         let was_just_admitted = self.holds_names()
             && !self.tenant.is_held()
             && closing.stream(Side::Client) == StreamState::Open

@@ -93,6 +93,7 @@ impl ReadAhead {
     pub(super) fn scan(&mut self, gate: &dyn RelayGate, front: &mut Buffer) -> AheadFindings {
         let (bytes, mut at) = (self.buffer.bytes(), self.scanned);
         let (mut frames, mut has_left, mut has_cancelled) = (Vec::new(), false, false);
+
         while let Some(rest) = bytes.get(at..)
             && let Outline::Frame(len, role) = gate.outline(rest)
             && let Some((_, kind)) = gate.frame_kind(rest)
@@ -107,6 +108,7 @@ impl ReadAhead {
             }
             at += len;
         }
+
         self.buffer.extract(&frames, front);
         debug_assert!(front.len() <= at, "only scanned frames overtake");
         self.scanned = at - front.len();

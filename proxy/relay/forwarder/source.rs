@@ -420,22 +420,26 @@ impl Source {
         if let Some(reason) = self.end {
             return Poll::Ready(Err(reason));
         }
+
         let held = self.buffer.len();
         let room = match &mut self.handshake {
             Some(memory) => ready!(memory.poll_capacity(cx, held)) - held,
             None => usize::MAX,
         };
         let most = most.min(room).min(LARGE - held % LARGE);
+
         self.buffer.reserve(most);
         let read = ready!(
             self.buffer
                 .poll_add(most, |room| Pin::new(socket).poll_read(cx, room))
         );
+
         let before = self.received;
         let len = self.count(read)?;
         if before < FIRST_BYTES as u64 {
             self.keep_first(before as usize, len);
         }
+
         // A shorter read may hold only the end of a frame, or a part of a head.
         self.read_mode.drops &= len < HEAD_LEN;
         self.read_mode.must_read = false;
@@ -468,6 +472,7 @@ impl Source {
         if !socket.is_plain() || !self.buffer.is_empty() || most == 0 {
             return None;
         }
+
         if read_mode.peeks > 0 || matches!(need, Need::Forward(_)) {
             read_mode.saves_memory = !memory.allows_widening();
         }
@@ -477,6 +482,7 @@ impl Source {
             _ if sink.piped() > 0 => 1,
             _ => MIN_SPLICED_AFTER_PEEK,
         };
+
         let passed = match need {
             Need::Input if read_mode.peeks > 0 && !read_mode.must_read => {
                 self.buffer.reserve(HEAD_LEN);
@@ -498,6 +504,7 @@ impl Source {
                     read_mode.peeks = 0;
                     return None;
                 }
+
                 if left >= read_mode.min_spliced() {
                     read_mode.peeks = PEEKS;
                     read_mode.has_spliced = true;
@@ -514,6 +521,7 @@ impl Source {
             }
             _ => return None,
         };
+
         Some(passed.map(|passed| {
             self.count(passed)
                 .map_or_else(Arrival::End, Arrival::Passed)
@@ -536,11 +544,13 @@ impl Source {
         {
             charge_time_slice(cx, self.count(read).unwrap_or(0));
         }
+
         if let Some(receiver) = receiver.filter(|_| self.sizes.left() == 0) {
             // A large window would hide the end of the client, and would stay closed for long.
             self.sizing(socket, receiver).fix();
             self.sizes.next_batch();
         }
+
         let mut findings = ahead.scan(gate, &mut self.buffer);
         findings.has_left |= self.end.is_some();
         self.ahead = Some(ahead);

@@ -42,6 +42,7 @@ impl Origins {
                 next_warning: now,
             };
         }
+
         let SeenAddresses::OneAddress {
             address,
             clients,
@@ -54,9 +55,11 @@ impl Origins {
             *seen = SeenAddresses::SeveralAddresses;
             return false;
         }
+
         if clients.len() < MANY_CLIENTS && !clients.contains(&client) {
             clients.push(client);
         }
+
         let exceeds_places =
             default.kind == QuotaKind::Connections && clients.len() as u64 > default.amount;
         let is_due = (clients.len() == MANY_CLIENTS || exceeds_places) && now >= *next_warning;

@@ -102,6 +102,7 @@ impl Rates {
                     _ => return Some(rule),
                 }
             }
+
             if bucket.credit(now) > 0 {
                 self.passed += 1;
                 debug_assert!(self.passed <= self.rates.len());
@@ -118,6 +119,7 @@ impl Rates {
                 self.position = Position::Queued(PollSemaphore::new(bucket.queue()));
             }
         }
+
         None
     }
 

@@ -95,16 +95,19 @@ impl Throttle {
         if self.has_overdraft() {
             return None;
         }
+
         let rule = match self.mode {
             Mode::Enforce => self.rates.poll_blocking(cx, now),
             Mode::DryRun => self.rates.exhausted(now),
         };
         let rule = Arc::clone(rule?);
+
         // The pacer asks again and again while one message waits.
         if !self.is_reported {
             self.is_reported = true;
             events.report(Restraint::Delayed, Arc::clone(&rule));
         }
+
         if self.is_dry_run() {
             self.forecast_overflow(now, max_ahead, events);
             return None;

@@ -54,8 +54,10 @@ impl QuotaUsage {
         if policy.quotas().is_none() {
             return Vec::new();
         }
+
         let pooled = names.by_token.iter().map(|(who, pool)| (who, Some(pool)));
         let by_user = |it: &_| matches!(it, Selector::User(_) | Selector::Group(_));
+
         let mut shares = Vec::new();
         let readings = names.identities.iter().map(|who| (who, None)).chain(pooled);
         for (at, (who, pool)) in readings.enumerate() {
@@ -73,6 +75,7 @@ impl QuotaUsage {
                 }
             }
         }
+
         shares
     }
 }

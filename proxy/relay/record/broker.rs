@@ -73,6 +73,7 @@ impl BrokerEvidence {
             }
             self.answer = BrokerAnswer::Accepted(broker);
         }
+
         match login.outcome {
             LoginOutcome::Refused(why) => Incident::Login(why).report(services, fields),
             LoginOutcome::AcceptedAsGuest if self.seems_local => {
@@ -127,6 +128,7 @@ impl BrokerEvidence {
         let Some(mismatch) = leg.mismatch(first, ending) else {
             return;
         };
+
         let served = services.brokers.served(&leg.broker);
         if let Some(mismatch) = mismatch.after_serving(&served, protocol) {
             let incident = Incident::Mismatch {
@@ -137,6 +139,7 @@ impl BrokerEvidence {
             };
             incident.report(services, fields);
         }
+
         self.answer = BrokerAnswer::Missing;
     }
 }

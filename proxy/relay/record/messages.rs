@@ -37,6 +37,7 @@ impl Unlogged {
     ) {
         let add = |event| _ = services.refusals.add(Instant::now(), fields, event);
         let problems = services.traffic.problems();
+
         match self {
             Self::OverLimit(refusal, hints) => {
                 log_refusal(refusal, hints, gate, protocol, services, fields)
@@ -92,11 +93,13 @@ fn log_refusal(
         let group = limits.map_or(OTHER, Limits::group_label);
         protocol.denied(refusal.direction, refusal.action, vhost, group);
     }
+
     let warning = hints.warning(|| telemetry::selector_for(fields));
     if let Some(warning) = &warning {
         let problems = services.traffic.problems();
         problems.add(ProblemKind::MissedRefusal, fields, warning);
     }
+
     let verified = || telemetry::verified_selector_for(fields);
     let remedy = hints.remedy.map(|remedy| remedy.hint(&verified()));
     let hint = remedy
@@ -109,6 +112,7 @@ fn log_refusal(
         library: gate.info().library.map(|name| bounded(name).into_owned()),
         hint,
     };
+
     let traced = limits.is_some_and(is_debugged).then(|| refusal.clone());
     let event = RefusalEvent::Refused(refusal, remarks);
     let is_logged = services.refusals.add(Instant::now(), fields, event);

@@ -179,12 +179,14 @@ impl ConnectionRecord {
         while let Some(event) = gate.poll_event() {
             events.extend(self.apply_event(event, gate));
         }
+
         let gate = &*gate;
         self.protocol.add_turn(meter);
         let fields = || self.details.fields(Some(gate));
         if !self.tracer.is_off() {
             self.tracer.trace_login(gate, fields);
         }
+
         let traffic = &self.services.traffic;
         traffic.add(&mut self.traffic, meter, fields);
         if let Some(sample) = traffic.add_samples(&mut self.traffic, fields) {
@@ -193,6 +195,7 @@ impl ConnectionRecord {
         if meter.own.iter().fold(0, |any, change| any | change) != 0 {
             self.add_specific_metrics(&meter.own);
         }
+
         let forwarded = carried.into_iter().zip(meter.released);
         let forwarded = forwarded.map(|(carried, released)| carried + released);
         let sums = Direction::ALL.into_iter().zip(&mut self.carried);
@@ -202,6 +205,7 @@ impl ConnectionRecord {
                 *sum += bytes;
             }
         }
+
         if !(events.is_empty() && self.unlogged.is_empty() && self.faults.is_empty()) {
             self.log_turn(&events, gate);
         }
@@ -217,11 +221,13 @@ impl ConnectionRecord {
                 let info = gate.info();
                 self.details.is_accepted |= !matches!(login.outcome, LoginOutcome::Refused(_))
                     && info.closed_by.is_none_or(|it| it.side == Side::Client);
+
                 let fields = self.details.fields(Some(gate));
                 if let Some(limits) = gate.limits().filter(|_| fields.is_accepted) {
                     let traffic = &self.services.traffic;
                     traffic.log_in(&mut self.traffic, &fields, limits, info.advertised);
                 }
+
                 self.broker.record_login(login, &self.services, &fields);
                 if let Some(address) = self.broker.address() {
                     self.traffic.accepted_by(address);
@@ -240,6 +246,7 @@ impl ConnectionRecord {
             }
             GateEvent::BrokerLimit(_) | GateEvent::Notice(_) => {}
         }
+
         Some(event)
     }
 
@@ -287,6 +294,7 @@ impl ConnectionRecord {
         let (services, fields) = (&self.services, &self.details.fields(Some(gate)));
         let (broker, reason) = (&mut self.broker, ending.reason);
         broker.check_answer(first_bytes, ending, services, fields);
+
         // RabbitMQ explains a wrong password only to the libraries that ask for that.
         if ending.side == Some(Side::Broker)
             && matches!(reason, Reason::Closed | Reason::Reset)
@@ -296,6 +304,7 @@ impl ConnectionRecord {
             let notice = Notice::LoginRefused("connection closed without an answer".into());
             telemetry::report_notice(&notice, &mut self.notices, services, fields);
         }
+
         if ending.side == Some(Side::Broker)
             && matches!(reason, Reason::Closed | Reason::Reset)
             && gate.info().may_be_closed_for_size

@@ -102,6 +102,7 @@ impl Tracer {
             };
             return;
         }
+
         let fields = fields();
         let advertised = gate.info().advertised;
         let mut logged = match std::mem::replace(self, Self::Off) {
@@ -117,6 +118,7 @@ impl Tracer {
                 })
             }
         };
+
         if is_news(&mut logged.names) {
             Milestone::Identified.log(&fields);
         }
@@ -127,6 +129,7 @@ impl Tracer {
         {
             Milestone::Advertised(limit).log(&fields);
         }
+
         logged.advertised = advertised;
         *self = Self::On(logged);
     }
@@ -166,12 +169,14 @@ impl Logged {
         if ended.is_some_and(|pause| pause.due.is_none()) {
             Milestone::Resumed(direction).log(fields);
         }
+
         let InFlight { awaits, received } = stream?;
         let now = Instant::now();
         let pause = pause.get_or_insert(Pause {
             received,
             due: Some(now + MIN_STALL),
         });
+
         if pause.due.take_if(|due| *due <= now).is_some() {
             let waits_for = match awaits {
                 Awaited::Input => from.as_str(),

@@ -121,6 +121,7 @@ impl Situation {
             linger,
             ..
         } = *self;
+
         if self.returns_jobs() {
             // AMQP 0-9-1 cannot cancel a consumer within a message, so even a drain of no time waits a little.
             let upload_end = last_end.max(self.all_woken + self.longest_stop() / 2);
@@ -130,6 +131,7 @@ impl Situation {
         } else if self.consumers.has_open_jobs && now < last_end {
             return (Drain::AwaitsJobs, WaitUntil(last_end));
         }
+
         // The other half of `--linger` is left for the close.
         let next_look = now + BACKLOG_WAIT;
         if has_backlog() && next_look < last_end + linger / 2 {
@@ -138,10 +140,12 @@ impl Situation {
                 false => (Drain::begin(self.jobs), WaitUntil(next_look)),
             };
         }
+
         let abort_at = last_end.max(now) + linger;
         if !self.returns_jobs() {
             return (Drain::Idle, DrainStep::End { abort_at });
         }
+
         let wait = match self.consumers.stops_in_silence {
             true => self.longest_stop().min(SILENT_STOP),
             false => self.longest_stop(),

@@ -73,6 +73,7 @@ impl Shutdown {
         let Some(step) = self.next_step(&mut parts) else {
             return self.barrier.advance(barrier, parts.gate, cx);
         };
+
         match step {
             DrainStep::WaitUntil(time) => parts.timers.set(Deadline::DrainReached, Some(time)),
             DrainStep::WithholdJobsUntil(time) => {
@@ -93,6 +94,7 @@ impl Shutdown {
                 end(&mut parts, abort_at);
             }
         }
+
         true
     }
 

@@ -75,6 +75,7 @@ impl Facts {
             has_several_clients: entry.has_several_clients,
             node: None,
         });
+
         Observed {
             sources: Vec::new(),
             warnings: Vec::new(),
@@ -147,6 +148,7 @@ impl Facts {
                 .unwrap_or_default(),
             ..RuleReport::default()
         };
+
         let quota_rule = |quota: &Quota, has_applied, throttled| RuleReport {
             rule: quota.rule.to_string(),
             kind: quota.kind.name().to_owned(),
@@ -157,6 +159,7 @@ impl Facts {
             throttled,
             ..RuleReport::default()
         };
+
         let quotas = || policy.quotas().into_iter().flat_map(|it| it.usage());
         let events = self.services.metrics.throttled_by_rule();
         let mut rules = Vec::new();
@@ -175,6 +178,7 @@ impl Facts {
             let room = MAX_RULES - rules.len();
             rules.extend(sizes.map(size_rule).chain(quotas).take(room));
         }
+
         let unlisted = (policy.usage().count() + quotas().count()).saturating_sub(rules.len());
         (rules, unlisted)
     }

@@ -38,6 +38,7 @@ pub(crate) async fn serve_site(
         Ok(listener) => listener,
         Err(error) => return warn!(%error, "sizegate top unavailable"),
     };
+
     loop {
         let Ok((mut stream, _)) = listener.accept().await else {
             sleep(TIMEOUT).await;

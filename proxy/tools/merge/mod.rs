@@ -38,6 +38,7 @@ pub(crate) fn merge(paths: &[PathBuf]) -> Result<Option<Merged>, EarlyExit> {
     // A node without a file and without traffic must not lift the limits of all others.
     files.retain(|it| !it.draft.lines.is_empty());
     files.sort_by_cached_key(|it| it.draft.to_string());
+
     let mut faults = Vec::from_iter(problems.iter().map(ToString::to_string));
     faults.extend(conflicts(&files));
     if !faults.is_empty() {
@@ -46,6 +47,7 @@ pub(crate) fn merge(paths: &[PathBuf]) -> Result<Option<Merged>, EarlyExit> {
     if files.is_empty() {
         return Ok(None);
     }
+
     let (mut draft, position) = other_lines(&files);
     let defaults = files.iter().filter_map(File::default);
     if let Some(largest) = defaults.reduce(LimitLine::larger)
@@ -56,6 +58,7 @@ pub(crate) fn merge(paths: &[PathBuf]) -> Result<Option<Merged>, EarlyExit> {
         line.set_largest(largest.largest, None);
         line.resize(first.size, largest.size);
     }
+
     let (rules, comments) = rule_lines(&files);
     remarks.push(review::summary(&rules, &comments));
     draft.lines.splice(position..position, rules);
@@ -65,6 +68,7 @@ pub(crate) fn merge(paths: &[PathBuf]) -> Result<Option<Merged>, EarlyExit> {
         draft.append_comment(comment);
     }
     draft.remove_comments(IDLE);
+
     let file = draft.to_string();
     Ok(Some(Merged { file, remarks }))
 }
@@ -103,6 +107,7 @@ fn rule_lines(files: &[File<'_>]) -> (Vec<Line>, Vec<String>) {
         };
         written.insert(selectors, larger);
     }
+
     let lists = rule_lists(files);
     let groups = Vec::from_iter(files.iter().flat_map(|it| it.send.groups.clone()));
     let union = united(
@@ -110,6 +115,7 @@ fn rule_lines(files: &[File<'_>]) -> (Vec<Line>, Vec<String>) {
         &groups,
     );
     let differences = differences(&lists, &union);
+
     let (differences, mut lines) = (differences.as_deref(), Vec::new());
     let mut previous = Origin::List;
     for (index, united) in union.iter().enumerate() {
@@ -126,10 +132,12 @@ fn rule_lines(files: &[File<'_>]) -> (Vec<Line>, Vec<String>) {
         if stands_apart && line.above.first().is_none_or(|it| !it.is_empty()) {
             line.above.insert(0, String::new());
         }
+
         previous = united.origin;
         review::mark_rule(&mut line, RuleId::at(index), united.surplus, differences);
         lines.push(line);
     }
+
     (lines, review::for_file(differences))
 }
 
@@ -314,6 +322,7 @@ fn settings_of(rules: &Rules, groups: &[String]) -> HashMap<String, Vec<Setting>
             .or_default()
             .push(Setting { name, value });
     };
+
     for quota in &rules.quotas {
         add(
             quota,
@@ -333,6 +342,7 @@ fn settings_of(rules: &Rules, groups: &[String]) -> HashMap<String, Vec<Setting>
     for rule in &rules.spec.receive_rules {
         add(rule, "receive limit", rule.limit().size.to_string());
     }
+
     for (group, text) in rules.spec.groups.iter().zip(groups) {
         let users = group.users.iter().map(|user| Setting {
             name: format!("group {}", group.name),
@@ -340,6 +350,7 @@ fn settings_of(rules: &Rules, groups: &[String]) -> HashMap<String, Vec<Setting>
         });
         all.insert(format!("--group {text}"), users.collect());
     }
+
     all
 }
 
@@ -356,6 +367,7 @@ fn conflicts(files: &[File<'_>]) -> BTreeSet<String> {
                 *text = line.text.trim();
             }
         }
+
         for (name, (values, text)) in own {
             let (first, other, path) =
                 known
@@ -369,5 +381,6 @@ fn conflicts(files: &[File<'_>]) -> BTreeSet<String> {
             }
         }
     }
+
     faults
 }

@@ -81,11 +81,13 @@ fn with_examples(
         let message = found.message.replace(char::is_control, "\u{FFFD}");
         Some(format!("{} for {message}", limit_text(found.size)))
     };
+
     let mut all = vec![(example(AddressSyntax::Topic), "MQTT")];
     match [AddressSyntax::Name, AddressSyntax::Node].map(example) {
         [name, node] if name == node => all.push((name, "AMQP")),
         [name, node] => all.extend([(name, "AMQP 0-9-1"), (node, "AMQP 1.0")]),
     }
+
     let named =
         |(example, protocol): (Option<String>, _)| Some(format!("{} in {protocol}", example?));
     let examples = Vec::from_iter(all.into_iter().filter_map(named)).join(", and ");

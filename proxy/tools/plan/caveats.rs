@@ -127,6 +127,7 @@ fn about_broker(change: &Change, observed: &Observed) -> Vec<String> {
         .deliveries
         .iter()
         .filter(|it| it.largest.syntax == AddressSyntax::Topic && it.broker_limit.is_some());
+
     for class in observed.classes.iter().chain(subscribers) {
         let (note, own) = (&class.largest, change.then.send_limit(&class.largest));
         let Some(size) = class.broker_limit else {
@@ -136,6 +137,7 @@ fn about_broker(change: &Change, observed: &Observed) -> Vec<String> {
             );
             continue;
         };
+
         if class.accepted_size() < note.size
             && !own.allows(note.size)
             && note.verdict != VerdictKind::Denied
@@ -143,6 +145,7 @@ fn about_broker(change: &Change, observed: &Observed) -> Vec<String> {
             let (sent, address) = (bytes(note.size), &note.address);
             notes.push(format!("{sent} to {address} do not pass today either, because the broker has named a limit of {size} bytes."));
         }
+
         // MQTT names one limit for all topics, and AMQP 1.0 one for each link.
         let limits = note.limits(change.then.judge.policy());
         let others = applicable_limits(&limits, Direction::ToBroker)
@@ -162,6 +165,7 @@ fn about_broker(change: &Change, observed: &Observed) -> Vec<String> {
             }
         }
     }
+
     notes
 }
 
@@ -173,6 +177,7 @@ fn about_flags(change: &Change, observed: &[&Observed]) -> impl Iterator<Item = 
             .flat_map(|it| &it.problems)
             .any(|it| it.is(&kind))
     };
+
     let notes = [
         (
             observed
@@ -208,6 +213,7 @@ fn about_flags(change: &Change, observed: &[&Observed]) -> impl Iterator<Item = 
             "Not judged: clients whose data sizegate cannot read. A limit closes them, and sizegate top lists them.",
         ),
     ];
+
     notes
         .into_iter()
         .filter_map(|(applies, note)| applies.then_some(note))

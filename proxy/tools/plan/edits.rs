@@ -79,6 +79,7 @@ fn values(limits: &CompiledLimits) -> BTreeMap<String, BTreeSet<String>> {
             .entry(name)
             .or_insert_with(|| [size_text(rule.limit().size.0)].into());
     }
+
     for typed in limits
         .line
         .typed
@@ -92,5 +93,6 @@ fn values(limits: &CompiledLimits) -> BTreeMap<String, BTreeSet<String>> {
         };
         values.entry(name).or_default().insert(value.to_owned());
     }
+
     values
 }

@@ -111,6 +111,7 @@ impl<'a> Forecast<'a> {
                 None => by_limits.push((process, vec![&process.observed])),
             }
         }
+
         let groups = by_limits.into_iter().map(|(first, observed)| {
             Ok(NodeGroup {
                 change: Change::new(first, file)?,
@@ -118,6 +119,7 @@ impl<'a> Forecast<'a> {
             })
         });
         let groups = groups.collect::<Result<Vec<_>, EarlyExit>>()?;
+
         let clients = || {
             processes
                 .iter()
@@ -133,8 +135,10 @@ impl<'a> Forecast<'a> {
             has_vhosts: are_several(clients().map(|it| it.vhost.as_deref())),
             ..Self::default()
         };
+
         let matched = forecast.judge_listed(&groups);
         forecast.judge_hidden(&groups, &matched);
+
         let sent = Vec::from_iter(processes.iter().flat_map(|it| {
             it.observed
                 .classes
@@ -147,6 +151,7 @@ impl<'a> Forecast<'a> {
         for process in processes {
             forecast.describe_state(&process.observed);
         }
+
         forecast.has_traffic = !matched.is_empty();
         if !forecast.newly_refused.is_empty() {
             forecast.verdict = Verdict::Refused;
@@ -178,6 +183,7 @@ impl<'a> Forecast<'a> {
                 }
             }
         }
+
         for rows in [
             &mut self.newly_refused,
             &mut self.near_limit,
@@ -203,6 +209,7 @@ impl<'a> Forecast<'a> {
                 ))
             });
         }
+
         matched
     }
 
@@ -225,6 +232,7 @@ impl<'a> Forecast<'a> {
                     notes,
                     &mut self.outranked_for,
                 );
+
                 let mut rules = new_rules(group, direction);
                 rules.retain(|it| !matched.contains(&it.limit().rule));
                 for observed in observed {
@@ -239,6 +247,7 @@ impl<'a> Forecast<'a> {
                 }
             }
         }
+
         self.doubts.extend(doubts.into_values());
         for (rule, reaches) in reaches {
             match reaches.into_iter().max() {
@@ -249,6 +258,7 @@ impl<'a> Forecast<'a> {
                 Some(Reach::Unknown) | None => _ = self.unknown_rules.insert(rule),
             }
         }
+
         for (rule, winners) in &self.outranked_for {
             self.unknown_rules.remove(rule);
             self.outranked_rules.extend(
@@ -267,12 +277,14 @@ impl<'a> Forecast<'a> {
         self.notes
             .extend(caveats::warnings(change).map(String::from));
         self.notes.extend(caveats::of(change, observed));
+
         if self.short_watch.is_none()
             && let Some(tightening) = caveats::tightening(change, observed)
         {
             self.short_watch = watch_time::warning(tightening, self.watched_seconds);
             self.notes.extend(self.short_watch.clone());
         }
+
         self.doubts
             .extend(caveats::about_counting(change).map(String::from));
         for class in observed
@@ -312,6 +324,7 @@ impl<'a> Forecast<'a> {
         if is_current && note.applied().allows(size) && !is_near(size, then.size.0) {
             return then.rule;
         }
+
         let now = (!change.now.is_dry_run()).then(|| change.now.judge.limit(note));
         let row = || Row::new(note, last_seen, now.as_ref(), &then);
         match (
@@ -323,6 +336,7 @@ impl<'a> Forecast<'a> {
             (false, true) => self.newly_permitted.push(row()),
             (true, true) | (false, false) => {}
         }
+
         if then.allows(size) && is_near(size, then.size.0) {
             self.near_limit.push(row());
         }
@@ -378,6 +392,7 @@ fn new_rules<'g>(
         .flat_map(|it| &it.rules)
         .filter(|it| it.has_applied);
     let applied = HashSet::<RuleName<'_>>::from_iter(applied.map(|it| RuleName::of(&it.rule)));
+
     let is_new = |text: &str| !in_force.contains(text) && !applied.contains(&RuleName::of(text));
     Vec::from_iter(
         change

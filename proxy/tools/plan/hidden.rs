@@ -81,12 +81,14 @@ impl<'a> HiddenMessages<'a> {
             class.largest.verdict != VerdictKind::Allowed
                 || class.first_reloads != self.observed.reloads
         };
+
         self.doubt_classes(
             comparison,
             &Vec::from_iter(self.classes()),
             &is_open,
             doubts,
         );
+
         if now.is_dry_run() {
             // If the dry run continues, only its new rules can cause a doubt.
             let tried = now
@@ -126,6 +128,7 @@ impl<'a> HiddenMessages<'a> {
             self.all_clients()
                 .map(|clients| Vec::from_iter(clients.filter(is_affected)))
         });
+
         for class in classes {
             let lowerings = |messages: &PartlyKnown<'_>, largest, doubts: &Doubts| {
                 let is_new = |it: &Limit| {
@@ -142,6 +145,7 @@ impl<'a> HiddenMessages<'a> {
             if lowerings(&messages, largest, doubts).is_empty() {
                 continue;
             }
+
             let parts = match &*suspects {
                 Some(clients)
                     if !messages.hidden.aliases
@@ -155,6 +159,7 @@ impl<'a> HiddenMessages<'a> {
                 }
                 _ => vec![(messages, largest)],
             };
+
             for (messages, largest) in parts {
                 for lowering in lowerings(&messages, largest, doubts) {
                     doubts.insert(
@@ -203,6 +208,7 @@ impl<'a> HiddenMessages<'a> {
             }
             matches
         };
+
         let in_class = matching(&mut self.classes().map(|class| self.messages_of(class)));
         let of_client = match self.all_clients() {
             Some(clients) if in_class.contains(&true) => {
@@ -218,6 +224,7 @@ impl<'a> HiddenMessages<'a> {
                 Reach::Unmatched
             }
         }));
+
         for note in self
             .observed
             .notes()
@@ -241,6 +248,7 @@ impl<'a> HiddenMessages<'a> {
                 }
             }
         }
+
         found
     }
 
@@ -306,6 +314,7 @@ impl<'a> HiddenMessages<'a> {
             peer: all.who.peer,
             ..note.identity()
         };
+
         let is_member = (all.hidden.user || note.client.user == class.largest.client.user)
             && (all.hidden.vhost || who.vhost == all.who.vhost)
             && (all.hidden.client || who.client == all.who.client);
@@ -410,6 +419,7 @@ fn reason(lowering: &Lowering<'_>, class: &SizeClass, messages: &PartlyKnown<'_>
     | RuleName::Rule {
         selectors: name, ..
     }) = cause;
+
     let why = cause
         .selectors()
         .iter()
@@ -433,6 +443,7 @@ fn reason(lowering: &Lowering<'_>, class: &SizeClass, messages: &PartlyKnown<'_>
             }
             _ => (hidden.user || hidden.vhost).then_some(MERGED),
         });
+
     format!(
         "{name} {}.",
         why.unwrap_or("may refuse messages that a larger one hides in the tables")

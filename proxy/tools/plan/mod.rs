@@ -42,16 +42,19 @@ pub(crate) fn plan(args: &PlanArgs) -> Result<EarlyExit, EarlyExit> {
         true => read_text_from(Ok(std::io::stdin())),
         false => read_text(&args.file),
     };
+
     let file = NewFile {
         path: &args.file,
         text,
     };
     let processes = read_or_ask("plan", args.listen.as_deref(), &args.from)?.processes(args.since);
     let forecast = Forecast::new(&file, &processes)?;
+
     let text = match args.json {
         true => json_text(&forecast),
         false => output::text(&forecast),
     };
+
     let is_risky = forecast.verdict == Verdict::Unknown || !forecast.warnings.is_empty();
     Ok(if !forecast.has_traffic {
         EarlyExit {

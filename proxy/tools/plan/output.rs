@@ -30,6 +30,7 @@ pub(super) fn text(forecast: &Forecast<'_>) -> String {
                 && forecast.short_watch.as_ref() != Some(it)
                 && forecast.missing_state.as_ref() != Some(it)
         });
+
         parts.extend([
             rows(forecast, "NEWLY REFUSED", &forecast.newly_refused),
             rows(
@@ -54,6 +55,7 @@ pub(super) fn text(forecast: &Forecast<'_>) -> String {
             at_most(MAX_ROWS, notes.cloned()),
         ]);
     }
+
     parts.push(verdict(forecast));
     parts.retain(|lines| !lines.is_empty());
     Vec::from_iter(
@@ -151,6 +153,7 @@ fn rows(forecast: &Forecast<'_>, title: &str, rows: &[Row<'_>]) -> Vec<String> {
     for (position, row) in rows.iter().enumerate() {
         by_rule.entry(&row.rule).or_default().push((position, row));
     }
+
     let (mut shown, mut counts) = (BTreeMap::new(), Vec::new());
     for (rule, mut rows) in by_rule {
         if rows.len() > MAX_FOR_RULE {
@@ -169,6 +172,7 @@ fn rows(forecast: &Forecast<'_>, title: &str, rows: &[Row<'_>]) -> Vec<String> {
         }
         shown.extend(rows);
     }
+
     let cells = shown.values().map(|row| {
         let names = match row.user {
             None if forecast.has_users => format!("{NO_USER} {}", row.names()),
@@ -184,6 +188,7 @@ fn rows(forecast: &Forecast<'_>, title: &str, rows: &[Row<'_>]) -> Vec<String> {
             age(row.age_seconds),
         ]
     });
+
     let [largest, now, then] = ["Largest", "Now", "Then"].map(Heading::number);
     let [user, address, ago] = [
         if forecast.has_users { "User" } else { "Name" },

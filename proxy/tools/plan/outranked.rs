@@ -33,6 +33,7 @@ pub(super) fn find<'a>(
             })
             .take(MAX_CHANGED),
     );
+
     let mut seen = HashSet::new();
     for note in notes.filter(|it| it.direction == direction) {
         let winner = then.judge.limit(note);
@@ -41,6 +42,7 @@ pub(super) fn find<'a>(
         {
             continue;
         }
+
         let losers = changed.iter().copied().filter(|it| *it.limit() != winner);
         // RabbitMQ reads the MQTT user `shop:billing` as `billing` in `shop`.
         let own = note.identity();

@@ -37,6 +37,7 @@ pub(crate) fn only_delivered(deliveries: &[SizeClass], sent: &[&SizeClass]) -> V
         if sent.iter().any(is_its_publish) {
             return None;
         }
+
         let sender = sent
             .iter()
             .find(|it| !it.is_shared() && it.may_have_address(topic))
@@ -51,12 +52,14 @@ pub(crate) fn only_delivered(deliveries: &[SizeClass], sent: &[&SizeClass]) -> V
             own.message.client.client = None;
             own.message.peer = Ipv4Addr::UNSPECIFIED.into();
         }
+
         Some(SizeClass {
             last_seen: delivery.last_seen,
             broker_limit: delivery.broker_limit,
             ..SizeClass::of(&note, 0)
         })
     };
+
     deliveries.iter().filter_map(without_publish).collect()
 }
 

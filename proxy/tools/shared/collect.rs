@@ -47,6 +47,7 @@ pub(crate) fn full_report(
         let bytes = row.sums.sums.iter().map(|[_, day]| u128::from(day.bytes));
         Reverse(bytes.sum::<u128>())
     });
+
     for rule in observed
         .rules
         .iter_mut()
@@ -56,6 +57,7 @@ pub(crate) fn full_report(
         let age = rule.sizes.age_of(rule.largest).filter(|_| rule.largest > 0);
         rule.largest_age_seconds = age.map(|it| it.as_secs());
     }
+
     let mut limits = policy
         .usage()
         .filter(|it| it.direction == Direction::ToBroker);
@@ -68,6 +70,7 @@ pub(crate) fn full_report(
         judge: Judge::new(policy),
         observed: &observed,
     };
+
     let oversized = Vec::from_iter(observed.oversized.iter().map(oversized));
     let [sent, received] = Direction::ALL.map(|it| now.direction(it, *observed.all.of(it)));
     let rows = Rows(&now);
@@ -76,6 +79,7 @@ pub(crate) fn full_report(
         Suggestion::Included => now.suggest(),
         Suggestion::Omitted => Suggested::default(),
     };
+
     with_marks(FullReport {
         has_users: false,
         has_vhosts: false,
@@ -159,6 +163,7 @@ impl Reporter<'_> {
         let heads = sources.chain(own).map(|(node, time, until)| {
             format!("{node} has watched for {}{until}.", time_text(time))
         });
+
         let watched = Watched {
             classes: &observed.classes,
             earlier_classes: &observed.earlier_classes,
@@ -238,6 +243,7 @@ impl Reporter<'_> {
             .enumerate()
             .last()
             .expect("a default");
+
         let (mut affected, mut exempt) = (Vec::new(), Vec::new());
         let mut is_exact = self.observed.clients.len() < MOST_CLIENTS;
         for ClientRow {
@@ -253,6 +259,7 @@ impl Reporter<'_> {
             }
         }
         let is_exact = is_exact || rules == 0;
+
         let known_from = Some(default.size.0)
             .filter(|&it| it > 0)
             .unwrap_or(u64::MAX);
@@ -274,6 +281,7 @@ impl Reporter<'_> {
                 clients: most_refused(affected.iter().map(|&it| (of(it).above(limit), it))),
             }
         };
+
         let [hour, day] = self.observed.covered;
         let other_limits = Histogram::BOUNDS.map(|limit| OtherLimit {
             limit,
@@ -283,6 +291,7 @@ impl Reporter<'_> {
                 day: refusals(limit, |it| it.day, day),
             },
         });
+
         let report = DirectionReport {
             limit: default.size.0,
             rule: default.rule.to_string(),

@@ -55,6 +55,7 @@ impl Draft {
                 draft.tail.push(text);
                 continue;
             };
+
             let value = value.unwrap_or_default();
             let sets = match flag {
                 DEFAULT => Some(SendLimit::Default),
@@ -68,6 +69,7 @@ impl Draft {
                 }
                 _ => None,
             };
+
             let above = std::mem::take(&mut draft.tail);
             draft.lines.push(Line {
                 above,
@@ -77,6 +79,7 @@ impl Draft {
                 sets,
             });
         }
+
         draft
     }
 

@@ -368,6 +368,7 @@ fn of_attention(item: &Attention, full: &FullReport) -> FoundBy {
         }
         None => found_by.extend(linked(&full.search.problems, &item.problems).flatten()),
     }
+
     found_by
 }
 

@@ -147,6 +147,7 @@ fn busy((party, load): &(Party, Load)) -> BusyReport {
         bytes: load.bytes,
         ..BusyReport::default()
     };
+
     match party.clone() {
         Party::User(name) if name.is_empty() => BusyReport {
             name: NO_USER.to_owned(),

@@ -50,6 +50,7 @@ impl Loader<'_> {
         for copy in &mut job_copies {
             Arc::make_mut(&mut copy.largest).is_job_copy = true;
         }
+
         Observed {
             window: None,
             timeline: None,
@@ -165,6 +166,7 @@ impl Loader<'_> {
         senders.dedup();
         // Each class has a sender.
         senders.resize(senders.len().max(1), 0);
+
         let last_seen = self.time(class.largest.last_age);
         let largest = self.note(class.largest);
         let is_shared = class.several_users || class.prefix.is_some();
@@ -178,6 +180,7 @@ impl Loader<'_> {
             peer: class.samples > 1,
             aliases: false,
         });
+
         SizeClass {
             last_seen,
             smallest: spread.smallest.min(largest.size),
@@ -255,6 +258,7 @@ impl Loader<'_> {
             messages: count(it.messages),
             bytes: it.bytes,
         };
+
         let undated = (rule.sizes.is_empty() && rule.largest > 0).then_some(format::DatedSize {
             size: rule.largest,
             age: 0,
@@ -266,6 +270,7 @@ impl Loader<'_> {
                 at: self.time(dated.age),
             });
         }
+
         RuleReport {
             rule: rule.text,
             kind: rule.kind,

@@ -153,6 +153,7 @@ fn parse(bytes: &[u8]) -> Result<Snapshot, String> {
     if text.is_empty() {
         return Err(format!("is empty; {advice}"));
     }
+
     let parsed = serde_json::from_str::<Snapshot>(text);
     // A newer format may fail to parse, and its version then says more than that error.
     let header = match &parsed {
@@ -162,6 +163,7 @@ fn parse(bytes: &[u8]) -> Result<Snapshot, String> {
         }),
         Err(_) => serde_json::from_str::<Header>(text),
     };
+
     let damaged = |error: serde_json::Error| format!("is damaged: {:.200}", error.to_string());
     match header {
         Err(error) if error.classify() == Category::Eof && text.starts_with('{') => {

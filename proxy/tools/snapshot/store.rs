@@ -28,6 +28,7 @@ pub(crate) fn write(observed: &Observed, policy: &Policy, process: u64) -> Strin
             .map(|it| note(&it.note, it.last_seen, reloads))
             .collect()
     };
+
     let clients = observed.clients.iter().map(|row| format::Client {
         names: names(&row.sums.client, row.sums.peer),
         sums: sums(row.sums.sums.into()),
@@ -45,6 +46,7 @@ pub(crate) fn write(observed: &Observed, policy: &Policy, process: u64) -> Strin
         verdict: verdict(it.verdict),
         several_clients: it.has_several_clients,
     });
+
     let snapshot = format::Snapshot {
         format: format::FORMAT.to_owned(),
         version: format::VERSION,
@@ -68,6 +70,7 @@ pub(crate) fn write(observed: &Observed, policy: &Policy, process: u64) -> Strin
 
 fn source(observed: &Observed, process: u64) -> format::Source {
     let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+
     format::Source {
         process: format!("{process:016x}"),
         host: rustix::system::uname()

@@ -124,6 +124,7 @@ pub(super) fn unite(
 pub(super) fn apart(mut files: Vec<SnapshotFile>) -> Vec<Process> {
     keep_latest(&mut files);
     let sources = sources(&files);
+
     let mut nodes = HashMap::new();
     let processes =
         files
@@ -180,6 +181,7 @@ fn sources(files: &[SnapshotFile]) -> Vec<SourceReport> {
     for Source { host, listen, .. } in files.iter().map(|file| &file.snapshot.source) {
         listeners.entry(host).or_default().insert(listen.first());
     }
+
     let sources = files.iter().map(|SnapshotFile { name, snapshot }| {
         let source = &snapshot.source;
         let node = match source.listen.first() {
@@ -188,6 +190,7 @@ fn sources(files: &[SnapshotFile]) -> Vec<SourceReport> {
             }
             _ => source.host.clone(),
         };
+
         let taken = UNIX_EPOCH + Duration::from_millis(source.taken_ms).min(END_OF_DATES);
         SourceReport {
             node: printable(&text(&node)),
@@ -228,6 +231,7 @@ fn add_up(parts: Vec<Observed>) -> Observed {
     let mut parts = parts.into_iter();
     let mut all = parts.next().unwrap_or_default();
     let rules = RuleIndex::of(&all.rules);
+
     for part in parts {
         all.uptime = all.uptime.max(part.uptime);
         for (covered, other) in all.covered.iter_mut().zip(part.covered) {
@@ -239,6 +243,7 @@ fn add_up(parts: Vec<Observed>) -> Observed {
         all.since_reload = all.since_reload.into_iter().chain(part.since_reload).min();
         all.all = add_sums(all.all, part.all);
         all.over_default = add_sums(all.over_default, part.over_default);
+
         all.clients.extend(part.clients);
         all.users.extend(part.users);
         all.classes.extend(part.classes);
@@ -250,11 +255,13 @@ fn add_up(parts: Vec<Observed>) -> Observed {
         all.problems.extend(part.problems);
         rules.add(&mut all.rules, part.rules);
     }
+
     all.clients = joined(all.clients, |row| row.sums.client.clone(), add_client);
     all.users = joined(all.users, |user| user.name.clone(), add_user);
     all.classes = traffic::unite(all.classes);
     all.deliveries = traffic::unite(all.deliveries);
     all.job_copies = traffic::unite(all.job_copies);
+
     all.oversized.sort_by_key(|it| Reverse(it.message.at));
     all.problems
         .sort_by_key(|it| (it.peer.is_some(), it.age_seconds));
@@ -352,6 +359,7 @@ impl RuleIndex {
             messages: count(one.messages + other.messages),
             bytes: one.bytes.saturating_add(other.bytes),
         };
+
         for other in others {
             let Some(rule) = self
                 .0
@@ -360,6 +368,7 @@ impl RuleIndex {
             else {
                 continue;
             };
+
             rule.has_applied |= other.has_applied;
             if rule.limit == 0 || other.largest <= rule.limit || other.limit == rule.limit {
                 rule.largest = rule.largest.max(other.largest);

@@ -28,6 +28,7 @@ pub(super) fn ceilings(
             })
     };
     let deciding = Vec::from_iter(classes.iter().filter(|class| !is_known_from_senders(class)));
+
     for &class in &deciding {
         for target in trial.deciding(class) {
             by_target
@@ -37,6 +38,7 @@ pub(super) fn ceilings(
         }
     }
     by_target.entry(Target::Default).or_insert(deciding);
+
     let ceiling = |own: Vec<&SizeClass>| {
         let named = own
             .iter()
@@ -55,6 +57,7 @@ pub(super) fn ceilings(
                 .fold(named.into_iter().max()?, u64::max),
         )
     };
+
     by_target
         .into_iter()
         .filter_map(|(target, own)| Some((target, ceiling(own)?)))

@@ -63,6 +63,7 @@ pub(crate) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested 
     let mut configured = SendRules::default();
     let command_line = Draft::read(if text.is_some() { typed } else { "" }, &mut configured);
     let mut file = Draft::read(text.unwrap_or(typed), &mut configured);
+
     let mut warnings = Vec::from_iter(edited_on_disk(policy));
     warnings.extend(
         watched
@@ -70,6 +71,7 @@ pub(crate) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested 
             .iter()
             .map(|it| format!("{REMARK} WARNING: {it}")),
     );
+
     if watched.classes.is_empty() && !watched.job_copies.iter().any(is_large) {
         file.remove_comments(IDLE);
         warnings.push(IDLE.to_owned());
@@ -80,6 +82,7 @@ pub(crate) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested 
             summary: Vec::new(),
         };
     }
+
     file.remove_comments(REMARK);
     let mut classes = [watched.classes, watched.job_copies].concat();
     classes.sort_by_key(|class| Reverse(class.largest.size));
@@ -87,6 +90,7 @@ pub(crate) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested 
     let delivered = only_delivered(watched.deliveries, &sent);
     let mut revision = Revision::new(&classes, policy, &configured);
     revision.consider(&delivered);
+
     let mut writer = Writer {
         revision: &revision,
         policy,
@@ -103,6 +107,7 @@ pub(crate) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested 
         proposals.iter().filter(is_rule).count(),
     );
     writer.write(proposals);
+
     let Writer {
         file,
         mut end,
@@ -120,6 +125,7 @@ pub(crate) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested 
             watch_time::warning(tightening, watched.seconds).map(|it| format!("{REMARK} {it}")),
         );
     }
+
     let head = Vec::from_iter(watched.sources.iter().map(|it| format!("{REMARK} {it}"))).join("\n");
     let file = format!("{head}\n\n{file}\n\n{}", end.join("\n"));
     Suggested {
@@ -150,6 +156,7 @@ impl Writer<'_> {
             }
         }
         self.renew_largest();
+
         for (target, rule) in self.revision.added() {
             let line = match rule.keeps {
                 Some(keeps) => self.keeper_line(&KeeperRule {
@@ -166,12 +173,14 @@ impl Writer<'_> {
             };
             added.push((target, line));
         }
+
         for proposal in proposals {
             self.propose(&proposal, &mut added);
         }
         for (_, line) in added {
             self.file.append(line);
         }
+
         let is_unusual = |it| {
             self.revision
                 .basis(it)
@@ -196,6 +205,7 @@ impl Writer<'_> {
         } else if self.revision.revised().into_iter().any(is_unusual) {
             self.end.push(format!("{REMARK} {REMINDER}"));
         }
+
         for rule in &self.revision.abandoned {
             self.end.push(format!(
                 "{REMARK} The default has risen instead of a rule for {rule}, which would outrank your rules."
@@ -301,11 +311,13 @@ impl Writer<'_> {
             }
             VerdictKind::Allowed => "are far above similar messages",
         };
+
         let remark = format!(
             "{REMARK} {} bytes {why}{}.",
             message.size,
             last_seen(class.last_seen.elapsed())
         );
+
         match change {
             Change::Resize(target) => {
                 let limit = send_limit(*target);

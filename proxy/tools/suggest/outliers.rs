@@ -15,6 +15,7 @@ pub(super) fn usual<'a, 'f>(classes: &'a [&'f SizeClass]) -> &'a [&'f SizeClass]
     let all = senders(classes).len();
     let mut suspects = BTreeSet::<u64>::new();
     let mut outliers = 0;
+
     for class in classes
         .iter()
         .take_while(|it| it.largest.size > MIN_OUTLIER && !is_crowd(it))
@@ -25,6 +26,7 @@ pub(super) fn usual<'a, 'f>(classes: &'a [&'f SizeClass]) -> &'a [&'f SizeClass]
         let Some(next) = others.first().map(|it| &it.largest) else {
             continue;
         };
+
         // A sender that reconnects may have many ids, and a fleet may share one user and one address.
         let few = suspects.len().min(sources(above));
         let many = all - suspects.len();
@@ -39,6 +41,7 @@ pub(super) fn usual<'a, 'f>(classes: &'a [&'f SizeClass]) -> &'a [&'f SizeClass]
                 above.partition_point(|it| with_room(it.largest.size) > with_room(next.size));
         }
     }
+
     classes.split_at(outliers).1
 }
 

@@ -69,12 +69,14 @@ impl Patterns<'_> {
         let wider = Vec::from_iter(own.iter().zip(self.classes).map(|(pattern, class)| {
             wider(pattern, class).filter(|wide| has_name(wide) && !pattern.contains(UNSAFE))
         }));
+
         let mut united = HashMap::<_, United<'_>>::new();
         for ((class, own), wide) in self.classes.iter().zip(&own).zip(&wider) {
             let united = united.entry(wide).or_default();
             united.large.extend(is_large(class).then_some(&**own));
             united.any_size.insert(own);
         }
+
         for (pattern, wide) in self.all.iter_mut().zip(&wider) {
             let (Some(united), Some(wide)) = (united.get(wide), wide) else {
                 continue;

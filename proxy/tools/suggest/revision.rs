@@ -90,12 +90,14 @@ impl<'a> Revision<'a> {
             ceilings: BTreeMap::new(),
             abandoned: BTreeSet::new(),
         };
+
         if let Some(chosen) = revision.sufficient_small_default() {
             revision.min_default = chosen;
         }
         for wish in revision.choose_wishes(classes) {
             revision.grant(&wish);
         }
+
         let trial = Trial::new(revision.rules(), &configured.groups, policy);
         revision.raise_deciding_rules(&trial);
         revision.drop_shadowed_rules(&trial);
@@ -168,6 +170,7 @@ impl<'a> Revision<'a> {
                 added.unwrap_or(Target::Default)
             }
         };
+
         // One sender's huge message must not raise the limit of everybody. It gets a proposal instead.
         if target == Target::Default && wish.is_lone {
             return;

@@ -23,12 +23,14 @@ pub(super) fn for_fleet(classes: &[&SizeClass], pattern: &str) -> Option<Selecto
     let Some(name) = user(first) else {
         return for_pattern(first, pattern).filter(|it| !it.is_empty());
     };
+
     // A node of a cluster may see too few devices to recognize an outlier.
     let is_near =
         |it: &&SizeClass| user(it) != Some(name) && it.largest.size >= first.largest.size / FAR;
     if first.largest.size > MIN_OUTLIER && !large.iter().any(is_near) {
         return None;
     }
+
     let users = BTreeSet::from_iter(large.iter().map(|it| user(it)));
     let is_in_address = first.largest.address.contains(name) && !pattern.contains(name);
     // Users such as `cam1` and `cam2` are siblings.
@@ -45,6 +47,7 @@ pub(super) fn for_fleet(classes: &[&SizeClass], pattern: &str) -> Option<Selecto
             return for_pattern(first, pattern);
         }
     }
+
     let are_alike = first.largest.size / MAX_SPREAD <= median.largest.size;
     let least = if is_in_address {
         MIN_FLEET_IN_ADDRESS

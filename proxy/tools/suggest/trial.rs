@@ -26,6 +26,7 @@ impl<K: Copy> Trial<K> {
         let none = Limit::new(ByteSize(0), "");
         let mut spec = PolicySpec::new(none.clone(), none);
         spec.groups = groups.to_vec();
+
         let mut keys = Vec::new();
         for (key, selectors) in rules {
             let mut rule = Rule::new(ByteSize(0), "");
@@ -36,6 +37,7 @@ impl<K: Copy> Trial<K> {
             keys.push(key);
             spec.send_rules.push(rule);
         }
+
         let options = PolicyOptions {
             has_server_names: options(in_force).has_server_names,
             ..PolicyOptions::default()

@@ -55,6 +55,7 @@ pub(super) fn wishes(evidence: &[(usize, &Observation<'_>)], all: &[SizeClass]) 
         let members = groups.entry(Peers::of(observation)).or_default();
         members.push((index, observation.class));
     }
+
     let mut wishes = Vec::new();
     for (peers, members) in &groups {
         let classes = Vec::from_iter(members.iter().map(|&(_, class)| class));
@@ -66,6 +67,7 @@ pub(super) fn wishes(evidence: &[(usize, &Observation<'_>)], all: &[SizeClass]) 
         };
         // The outliers are the largest, so they stand at the front.
         let outliers = classes.len() - usual.len();
+
         let for_fleet = selectors::for_fleet(usual, peers.pattern);
         for &(observation, class) in members.iter().skip(outliers) {
             if is_large(class)
@@ -79,6 +81,7 @@ pub(super) fn wishes(evidence: &[(usize, &Observation<'_>)], all: &[SizeClass]) 
             }
         }
     }
+
     wishes
 }
 

@@ -42,6 +42,7 @@ pub(crate) fn show(args: &TopArgs) -> Result<(), EarlyExit> {
             "--json prints all facts; use --filter with --once or in a terminal",
         ]));
     }
+
     if !args.from.is_empty() {
         if args.json {
             return Err(EarlyExit::done(
@@ -56,6 +57,7 @@ pub(crate) fn show(args: &TopArgs) -> Result<(), EarlyExit> {
             None,
         );
     }
+
     let instance = Instance::find("top", args.listen.as_deref())?;
     if args.json {
         return Err(EarlyExit::done(

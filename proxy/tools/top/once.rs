@@ -19,6 +19,7 @@ pub(crate) fn everything(full: &FullReport, filter: &str) -> Vec<String> {
         taken: SystemTime::now(),
         limit: size_text,
     };
+
     let troubles = match (problems::oversized(scope), problems::problems(scope)) {
         (oversized, problems) if oversized.rows.is_empty() => vec![problems],
         // Without rows, the title of the problems is the heading of the refusals.
@@ -38,11 +39,13 @@ pub(crate) fn everything(full: &FullReport, filter: &str) -> Vec<String> {
         (limits::other_limits(scope), ALL),
         (slots, ALL),
     ];
+
     let mut all = troubles.iter().chain(others.iter().map(|(it, _)| it));
     let note = match !scope.filter.is_empty() && all.all(|it| it.rows.is_empty()) {
         true => Some(scope.no_match()),
         false => full.advertises_limits.then(|| vec![WITHHELD.to_owned()]),
     };
+
     let mut sections = vec![vec![headline(full)]];
     sections.extend(troubles.iter().map(|it| table(it).lines(ALL)));
     sections.extend(note);
@@ -55,6 +58,7 @@ pub(crate) fn everything(full: &FullReport, filter: &str) -> Vec<String> {
     let terms = legend().map(|(term, meaning)| [term, meaning.to_owned()]);
     sections
         .push(TitledTable::new("LEGEND", ["Term", "Meaning"].map(Heading::text), terms).lines(ALL));
+
     sections
         .join(&String::new())
         .iter()

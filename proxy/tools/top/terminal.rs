@@ -52,6 +52,7 @@ pub(super) fn run(screen: Screen, instance: Option<Instance>) -> io::Result<()> 
     let (sender, inputs) = sync_channel(1);
     let has_ended = Arc::new(AtomicBool::new(false));
     watch_signals(sender.clone(), &has_ended)?;
+
     let outcome = FullScreen::enter().and_then(|mut terminal| {
         let (keys, has_ended) = (sender.clone(), Arc::clone(&has_ended));
         spawn(move || {
@@ -67,6 +68,7 @@ pub(super) fn run(screen: Screen, instance: Option<Instance>) -> io::Result<()> 
         interact(&mut terminal, screen, &inputs)
     });
     has_ended.store(true, Relaxed);
+
     match outcome {
         // The terminal is restored, and the shell still learns of the signal.
         Ok(Some(signal)) => emulate_default_handler(signal),
@@ -213,6 +215,7 @@ impl FullScreen {
             (0, _) | (_, 0) => Rect::new(0, 0, 80, 24),
             (width, height) => Rect::new(0, 0, width, height),
         };
+
         self.terminal.take_if(|it| it.get_frame().area() != area);
         let terminal = match &mut self.terminal {
             Some(terminal) => terminal,
@@ -227,6 +230,7 @@ impl FullScreen {
                 )?)
             }
         };
+
         terminal.draw(|frame| {
             screen.draw(frame.buffer_mut(), SystemTime::now());
             if self.is_plain {

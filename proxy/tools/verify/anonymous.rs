@@ -40,6 +40,7 @@ impl AnonymousLogins {
         if self.peers.is_empty() {
             return Vec::new();
         }
+
         let listening = BTreeSet::from_iter(inodes.keys().copied());
         let ports_of = |broker: &LocatedBroker<'_>| {
             Vec::from_iter(
@@ -53,6 +54,7 @@ impl AnonymousLogins {
         let of_rabbitmq = Vec::from_iter(locate(&self.rabbitmq).iter().flat_map(ports_of));
         let is_beside_rabbitmq =
             |port: &&OpenPort| of_rabbitmq.iter().any(|it| it.owner == port.owner);
+
         let check = |(broker, peer): (&LocatedBroker<'_>, &IpAddr)| {
             let (name, ports) = (broker.name, ports_of(broker));
             let mut sockets = ports.iter().filter_map(|port| inodes.get(port).copied());
@@ -71,6 +73,7 @@ impl AnonymousLogins {
                 Topic::Logins.unknown(text).advise(REMEDY)
             }
         };
+
         let names = self.peers.keys().cloned().collect();
         locate(&names)
             .iter()

@@ -18,6 +18,7 @@ pub(super) fn checks(
     let public = || listening.iter().filter(|it| !it.address.ip().is_loopback());
     let mut checks = Vec::new();
     let mut upstreams = BTreeSet::new();
+
     for LocatedBroker {
         name,
         local,
@@ -32,6 +33,7 @@ pub(super) fn checks(
         let open =
             Vec::from_iter(public().filter(|it| own.contains(&(it.owner, it.address.port()))));
         let forwarded = Vec::from_iter(public().filter(|it| it.is_among(published)));
+
         checks.push(match open.first() {
             None if !forwarded.is_empty() => Topic::UpstreamPort.fail(
                 format!("Docker publishes the broker at {name} on {}, so clients can go around sizegate", joined(&forwarded)),
@@ -48,6 +50,7 @@ pub(super) fn checks(
         });
         upstreams.extend(own);
     }
+
     let mut others = BTreeMap::<_, Vec<_>>::new();
     for socket in public() {
         let port = socket.address.port();
@@ -59,6 +62,7 @@ pub(super) fn checks(
             others.entry(port).or_default().push(socket);
         }
     }
+
     if others.is_empty() && !upstreams.is_empty() {
         checks.push(
             Topic::OtherPorts.ok("the broker's Unix account has no other TCP port beyond loopback"),
@@ -127,6 +131,7 @@ fn usual_service(port: u16) -> Option<(&'static str, Option<&'static str>)> {
     );
     let restrict =
         Some("sizegate cannot limit it. Close the port, or let only trusted clients reach it.");
+
     Some(match port {
         1883 => ("MQTT", limit),
         8883 => ("MQTT with TLS", limit),

@@ -42,6 +42,7 @@ pub(super) fn check_tls(files: &TlsFiles, now: SystemTime) -> Vec<Check> {
     let faults = clients.chain(files.upstream.as_deref().and_then(broker_fault));
     let faults = BTreeSet::from_iter(faults.map(|it| format!("a TLS file is faulty: {it}")));
     let mut checks = Vec::from_iter(faults.into_iter().map(|it| Topic::Tls.fail(it, CORRECT)));
+
     let lifetimes = files.lifetimes(now);
     for own in &lifetimes {
         let mut of_file = lifetimes
@@ -57,6 +58,7 @@ pub(super) fn check_tls(files: &TlsFiles, now: SystemTime) -> Vec<Check> {
         if !is_bundle && of_file.next() != Some(own) {
             text += "; it is the issuer of the first one";
         }
+
         checks.extend(match expiry {
             Expiry::Distant => None,
             Expiry::Soon => Some(Topic::Tls.note(text).advise(RENEW)),
@@ -72,6 +74,7 @@ pub(super) fn check_tls(files: &TlsFiles, now: SystemTime) -> Vec<Check> {
             )),
         });
     }
+
     let lists = files.revocation_lists().filter(|it| it.not_after < now);
     for file in BTreeSet::from_iter(lists.map(|it| it.file)) {
         let text = format!(
@@ -80,6 +83,7 @@ pub(super) fn check_tls(files: &TlsFiles, now: SystemTime) -> Vec<Check> {
         );
         checks.push(Topic::Tls.note(text).advise(RENEW));
     }
+
     if checks.is_empty() && !lifetimes.is_empty() {
         checks.push(Topic::Tls.ok("the TLS files are usable, and their certificates are valid"));
     }

@@ -43,6 +43,7 @@ fn general_exemption(policy: &Arc<Policy>, classes: &[SizeClass]) -> Option<Arc<
     if kinds.is_empty() {
         kinds.extend(all_syntaxes().map(|it| (it, [true; 3])));
     }
+
     let mut rules = BTreeSet::new();
     for (syntax, [has_user, has_id, is_ipv4]) in kinds {
         for [name, address, ipv4, ipv6] in STRANGERS {
@@ -61,6 +62,7 @@ fn general_exemption(policy: &Arc<Policy>, classes: &[SizeClass]) -> Option<Arc<
             rules.insert(Arc::clone(&limit.rule));
         }
     }
+
     rules.pop_first()
 }
 
@@ -75,6 +77,7 @@ fn enforcement(policy: &Policy) -> Check {
     let add_default =
         "Set --max-message-size. `sizegate suggest` proposes limits that fit the traffic.";
     let counted = counted(rules.len(), "rule");
+
     match default.limit.size.0 {
         0 if rules.iter().all(|it| it.limit.size.0 == 0) => {
             Topic::Limits.fail("no limit is set for the size of sent messages", add_default)

@@ -72,6 +72,7 @@ pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
         serde_json::from_str(&ask_for_checks(args.listen.as_deref())?).map_err(|_| {
             EarlyExit::failed("the running sizegate has another version; restart it with this one")
         })?;
+
     let mut checks = site.checks;
     if site.version.is_none() {
         let text = "the running sizegate is too old to check certificates, remote guests and exemptions for everybody";
@@ -81,6 +82,7 @@ pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
                 .advise("Restart it with this version."),
         );
     }
+
     let inodes = sockets::listening();
     match &inodes {
         Ok(inodes) => {
@@ -97,12 +99,14 @@ pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
             Topic::UpstreamPort.unknown(format!("the listening sockets cannot be read: {error}")),
         ),
     }
+
     checks.extend(site.anonymous.checks(&inodes.unwrap_or_default()));
     if args.allow_guest {
         guest::accept(&mut checks, "--allow-guest accepts that");
     }
     checks.extend(site.default_drain.map(drain_note));
     checks.push(Topic::OtherPorts.note("firewalls and network policies cannot be seen from here"));
+
     checks.sort_by_key(|it| it.check);
     let [findings, unknown] = [Status::Fail, Status::Unknown]
         .map(|status| checks.iter().filter(|it| it.status == status).count());

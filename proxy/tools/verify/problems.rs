@@ -13,6 +13,7 @@ pub(super) fn check(
     settings: &Settings,
 ) -> Option<Check> {
     use ProblemKind::*;
+
     match kind {
         RemoteGuest => Some(Topic::Logins.fail(
             format!("the broker has accepted a remote guest from {}, which it saw as a local client", problem.peer?),

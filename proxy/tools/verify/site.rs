@@ -75,6 +75,7 @@ impl Site {
         let classes = brokers.share_limits(traffic.size_classes());
         let job_copies = brokers.share_limits(traffic.job_copies());
         let rules = RuleUse::new(classes.iter().chain(&job_copies), policy);
+
         let mut checks = limits::checks(policy, &classes);
         checks.extend(files::check_limits(self.line.as_deref(), policy));
         checks.extend(files::check_tls(&self.tls, SystemTime::now()));
@@ -84,6 +85,7 @@ impl Site {
                 "Remove that flag, unless the broker serves only AMQP and MQTT on its port.",
             ));
         }
+
         let mut kinds = BTreeSet::new();
         let newest = problems
             .iter()
@@ -95,6 +97,7 @@ impl Site {
                 .note(format!("listeners with and without client certificates share the upstream {upstream}, which cannot tell them apart"))
                 .advise("If a certificate is to grant rights, give its listener an upstream of its own.")
         }));
+
         for (broker, state) in brokers.required() {
             checks.push(self.reachability(&broker, state, brokers, &problems));
             checks.extend(own_limit(&broker, brokers, policy, &rules));
@@ -111,6 +114,7 @@ impl Site {
                 ))
                 .advise("Check that it redirects each of the broker's ports, for IPv4 and IPv6.")
         }));
+
         let upstreams = self.listeners.iter().filter_map(|(_, it)| it.upstream());
         let listen = self.listeners.iter().map(|(listen, _)| listen);
         SiteReport {
@@ -140,11 +144,13 @@ impl Site {
             [one] => format!("{one} forwards to {broker}"),
             several => format!("{} forward to {broker}", several.join(" and ")),
         };
+
         let mismatch = problems.iter().find_map(|(kind, _)| match kind {
             ProblemKind::Mismatch { broker: own, hint } if **own == *broker => Some(hint),
             _ => None,
         });
         let has_served = !brokers.served(broker).is_empty();
+
         match (mismatch, state.is_up) {
             _ if state.is_down() => Topic::Broker.fail(
                 format!("{route}, which is unreachable"),
@@ -203,6 +209,7 @@ fn own_limit(
             LimitSign::Refused => Topic::BrokerRefusal.fail(text, remedy),
         }
     }));
+
     let has_conflict = !checks.is_empty();
     let mut unnamed = brokers.served(broker);
     for (protocol, syntax) in PROTOCOL_SYNTAXES {
@@ -213,6 +220,7 @@ fn own_limit(
         if has_conflict {
             continue;
         }
+
         let doubtful = policy
             .usage()
             .filter(|it| it.direction == Direction::ToBroker)
@@ -227,6 +235,7 @@ fn own_limit(
                 .advise("If the broker has one limit for all clients, raise it, or lower that of the rule."),
         });
     }
+
     let scope = if checks.is_empty() {
         String::new()
     } else if unnamed.is_empty() || checks.iter().any(|it| it.status == Status::Fail) {

@@ -83,6 +83,7 @@ impl<'a> LocatedBroker<'a> {
                 .filter_map(|it| it.container)
                 .chain(addresses.iter().copied()),
         );
+
         let (own, others): (Vec<&PublishedPort>, Vec<_>) = published
             .iter()
             .partition(|it| is_dialled(it) || it.container.is_some_and(|to| targets.contains(&to)));
@@ -90,6 +91,7 @@ impl<'a> LocatedBroker<'a> {
             it.container
                 .is_some_and(|to| targets.iter().any(|own| own.ip() == to.ip()))
         });
+
         local.retain(|address| own.iter().all(|it| !it.takes(*address)));
         Self {
             name,

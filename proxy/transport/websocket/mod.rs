@@ -124,6 +124,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for WebSocket<S> {
             if let Some(end) = self.deframer.end() {
                 return Poll::Ready(self.finish(cx, end));
             }
+
             let mut read = ReadBuf::new(buffer.initialize_unfilled());
             if self.early.is_empty() {
                 ready!(Pin::new(&mut self.inner).poll_read(cx, &mut read))?;
@@ -135,12 +136,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for WebSocket<S> {
             if read.filled().is_empty() {
                 break;
             }
+
             let payload = self.deframe(cx, read.filled_mut());
             if payload > 0 {
                 buffer.advance(payload);
                 break;
             }
         }
+
         Poll::Ready(Ok(()))
     }
 }
@@ -158,6 +161,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for WebSocket<S> {
         }
         let this = self.get_mut();
         ready!(this.poll_replies(cx))?;
+
         loop {
             let inner = Pin::new(&mut this.inner);
             let taken = this.framer.write_packets(bytes, |frames| {

@@ -116,6 +116,7 @@ impl BrokerName {
             },
             Some(old) = self.await_fallback() => old,
         };
+
         // The old address may be silent, so a fresh answer can still replace it. Even the same address is then dialled
         // anew, because the kernel repeats an unanswered SYN only after seconds.
         let mut fresh = pin!(self.await_recovery(purpose));
@@ -124,6 +125,7 @@ impl BrokerName {
             result = open(old) => result,
             addresses = &mut fresh => return open(addresses?).await,
         };
+
         if result.as_ref().is_err_and(|error| !error.is_local()) {
             // The broker has left, and whoever listens there next may be another one.
             lock(&self.state).last_known = None;
@@ -205,6 +207,7 @@ impl BrokerName {
             // The second look-up stays free for the first client after an outage.
             return now + REPEAT_AFTER;
         }
+
         let wait = state.wait.get_or_insert(Wait {
             fallback: expected + FALL_BACK_AFTER,
             next_lookup: now,
@@ -212,6 +215,7 @@ impl BrokerName {
         if wait.next_lookup > now {
             return wait.next_lookup;
         }
+
         wait.next_lookup = expected + REPEAT_AFTER;
         if state.running < MAX_RUNNING {
             state.running += 1;
@@ -247,12 +251,14 @@ impl BrokerName {
         let began = Instant::now();
         let answer = (self.look_up)(Question::AllAddresses).await;
         let duration = began.elapsed();
+
         let mut state = lock(&self.state);
         state.running -= 1;
         if number < state.answered {
             // A later look-up has overtaken this one.
             return;
         }
+
         state.wait = None;
         match &answer {
             Ok(addresses) => {
@@ -272,6 +278,7 @@ impl BrokerName {
             // An older look-up may still succeed.
             Err(_) => {}
         }
+
         self.answer.send_modify(|latest| *latest = answer);
     }
 }

@@ -31,6 +31,7 @@ pub(super) async fn ask(Upstream { host, port }: Upstream, question: Question) -
         host = format!("{}.", host.trim_end_matches('.'));
         hints.address = AddrFamily::Inet.into();
     }
+
     let blocking = spawn_blocking(move || {
         let found = getaddrinfo(Some(&host), Some(&port.to_string()), Some(hints));
         let found = found.map_err(|error| match error.kind() {

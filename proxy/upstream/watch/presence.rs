@@ -25,6 +25,7 @@ where
     let mut next_check = Instant::now();
     let mut deadline = next_check + patience;
     let mut cause = ConnectError::Timeout;
+
     loop {
         select! {
             // A result comes first, because the deadline may have passed only while this thread was busy.
@@ -43,6 +44,7 @@ where
                 if deadline <= next_check {
                     return Err(cause);
                 }
+
                 checks.spawn(timeout(MAX_CHECK, check()));
                 // After a late check, the broker still gets its time to answer.
                 deadline += next_check.elapsed();

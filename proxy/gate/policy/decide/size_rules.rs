@@ -64,6 +64,7 @@ impl SizeRules {
         let everywhere = table.first_everywhere(&scopes);
         let earlier = |scope| table.with_address(scope).take_while(|it| *it < everywhere);
         scopes.retain(|&scope| earlier(scope).next().is_some());
+
         let mut floor = ceiling(everywhere);
         let mut largest = everywhere;
         for position in scopes.iter().flat_map(|&scope| earlier(scope)) {
@@ -72,6 +73,7 @@ impl SizeRules {
                 largest = position;
             }
         }
+
         ApplicableRules {
             floor,
             largest,

@@ -52,6 +52,7 @@ impl ScopeIndex {
         };
         ids.extend(self.prefixes.iter().filter_map(in_network).flatten());
         ids.extend(groups.filter_map(|name| self.groups.get(name)).flatten());
+
         if let Some(client) = who.client {
             self.clients.find(client.as_bytes(), |id| ids.push(id));
         }
@@ -61,6 +62,7 @@ impl ScopeIndex {
         if let Some(vhost) = who.vhost {
             self.vhosts.find(vhost.as_bytes(), |id| ids.push(id));
         }
+
         ids.sort_unstable();
         ids.dedup();
         ids

@@ -53,6 +53,7 @@ impl RuleTable {
             let address = reading.as_ref().map(|&(_, fit)| fit);
             Precedence::of(it.selectors, it.id, Some(it.member), address)
         });
+
         let (mut everywhere, mut addresses, mut seen) = (Vec::new(), Vec::new(), HashSet::new());
         let positions = rules.iter().zip((0..).map(Position));
         let patterns = positions.filter_map(|((rule, reading), position)| {
@@ -67,6 +68,7 @@ impl RuleTable {
             })
         });
         let patterns = AddressMap::new(patterns, syntax);
+
         everywhere.sort_unstable();
         addresses.sort_unstable();
         Self {

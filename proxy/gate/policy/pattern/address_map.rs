@@ -74,6 +74,7 @@ impl<S: Copy + Ord, V: Copy> AddressMap<S, V> {
                 });
             }
         }
+
         entries.sort_unstable_by_key(|it| (it.scope, it.form, it.fingerprint));
         Self {
             entries: entries.into(),
@@ -189,6 +190,7 @@ pub(in crate::policy) fn translations(
             .unwrap_or_else(|| written.replace('.', "/")),
         false => pattern.canonical(),
     };
+
     let mut all = Vec::new();
     for text in [&*written]
         .into_iter()
@@ -200,6 +202,7 @@ pub(in crate::policy) fn translations(
     if is_topic {
         return all;
     }
+
     let binding = |exchange: &str, key: &str| {
         let grammar = if matches!(exchange, "*/" | "+/") {
             PatternSyntax::Key
@@ -213,6 +216,7 @@ pub(in crate::policy) fn translations(
             .ok()
             .map(|_| (grammar, format!("{exchange}{key}")))
     };
+
     if has_words {
         let (exchange, key) = other.split_at(split_key(other.as_bytes()).0.len());
         all.extend(binding(
@@ -224,6 +228,7 @@ pub(in crate::policy) fn translations(
             key,
         ));
     }
+
     let key = written.replace('/', ".");
     if pattern.wildcard().is_none() || written.contains('*') && !has_words {
         all.push((PatternSyntax::Glob, format!("{MQTT_EXCHANGE}{key}")));

@@ -47,6 +47,7 @@ pub(in crate::policy) fn each_name(address: &[u8], mut find: impl FnMut(&[u8])) 
     if let Some(queue) = address.strip_prefix(b"/reply-queue/") {
         find(&decoded([b"/", queue].concat().into(), is_slash));
     }
+
     let name = match split_key(address) {
         (b"queue://" | b"topic://", name) => name,
         (b"amqp://" | b"amqps://" | b"sb://", rest) => split_key(rest).1,
@@ -61,6 +62,7 @@ pub(in crate::policy) fn each_name(address: &[u8], mut find: impl FnMut(&[u8])) 
         }
         _ => address,
     };
+
     if name != address {
         find(&destination(name));
     }

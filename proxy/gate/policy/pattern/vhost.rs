@@ -84,6 +84,7 @@ pub(super) fn words_match<'a>(
             (None, None) => return true,
             _ => {}
         }
+
         let Some((behind, from)) = &mut retry else {
             return false;
         };

@@ -16,6 +16,7 @@ impl FromStr for ByteSize {
         let (number, name) =
             trimmed.split_at(trimmed.find(|c| !is_numeric(c)).unwrap_or(trimmed.len()));
         let name = name.trim_start();
+
         let fail = |error: fn(String) -> SizeError| error(text.to_owned());
         match trimmed {
             // This is how sizegate prints the absence of a limit.
@@ -28,6 +29,7 @@ impl FromStr for ByteSize {
             _ if name.starts_with(is_numeric) => return Err(fail(SizeError::Space)),
             _ => {}
         }
+
         let unit = unit(name).ok_or_else(|| SizeError::Unit {
             text: text.to_owned(),
             unit: name.to_owned(),
@@ -37,6 +39,7 @@ impl FromStr for ByteSize {
         if number.contains(',') || fraction.contains('.') || unit == 1 && number.contains('.') {
             return Err(fail(SizeError::Fraction));
         }
+
         // A part of a byte is rounded up, as in Kubernetes.
         let size = || {
             let digits: u128 = format!("{whole}{fraction}").parse().ok()?;

@@ -53,6 +53,7 @@ impl Connection {
         {
             self.release_close(channel);
         }
+
         let Some(state) = self.channels.get_mut(channel) else {
             return Ok(len);
         };
@@ -63,6 +64,7 @@ impl Connection {
             }
             return Err(Halt::drop(len));
         }
+
         state.close_state.closed_by(from);
         state.outbox.drop_frames();
         state.nack_wait.release();
@@ -79,6 +81,7 @@ impl Connection {
         let Some(state) = self.channels.get_mut(channel) else {
             return Ok(len);
         };
+
         match state.close_state.close_ok(from) {
             CloseOk::Passes => {}
             CloseOk::Completes => self.channels.remove(channel),
@@ -98,6 +101,7 @@ impl Connection {
                 return Err(Halt::drop(len));
             }
         }
+
         Ok(len)
     }
 
@@ -188,6 +192,7 @@ impl Connection {
         let Some(state) = self.channels.get_mut(channel) else {
             return Ok(false);
         };
+
         match (&state.close_state, method) {
             (CloseState::Refused(refused), Method::ChannelClose(_)) => {
                 state.close_state = CloseState::Left(refused.clone());
@@ -204,6 +209,7 @@ impl Connection {
             }
             _ => {}
         }
+
         Ok(false)
     }
 }

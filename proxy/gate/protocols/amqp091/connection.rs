@@ -263,11 +263,13 @@ impl Connection {
                 self.refuse_channel(channel, why);
             }
         }
+
         if let Close::Pending(close) = &mut self.close
             && close.timer.is_over(now)
         {
             self.close_now();
         }
+
         for channel in self.channels.waiting() {
             let Some(state) = self.channels.get_mut(channel) else {
                 continue;

@@ -42,6 +42,7 @@ impl Connection {
             }
             _ => return false,
         };
+
         let follows_jobs = from == Side::Broker && self.follows_consumers();
         let (Some(limits), Some(state)) =
             (self.guard.limits(), self.channels.get_mut(common.channel))
@@ -57,6 +58,7 @@ impl Connection {
         if common.body_size == 0 && marked_size(common.properties).is_some() {
             return false;
         }
+
         let size = counted_size(&self.guard, common.message_size(), common.body_size as u64);
         let (consumers, address) = (&state.consumers, &mut self.address);
         if !limits.allow_anywhere(direction, size)
@@ -64,6 +66,7 @@ impl Connection {
         {
             return false;
         }
+
         if state.record_forwarded(&method, follows_jobs) {
             self.streak.forwarded(&self.guard);
         }
@@ -197,6 +200,7 @@ impl Connection {
             Content::Header(_) => None,
             Content::None | Content::Body(..) => return Err(unexpected()),
         };
+
         let content = arrived(content_header(header, input)?)?;
         if let Some((frame, has_passed)) = held {
             let method = method(self.version, &arrived(frame_header(&frame)?)?, &frame)?;
@@ -219,6 +223,7 @@ impl Connection {
                 return Err(Halt::Wait);
             }
         }
+
         let len = header.frame_len();
         // A frame over the negotiated maximum is forwarded, so that the broker refuses it and names both sizes.
         let limit = match self.exceeds_frame_max(from, header) {
@@ -228,6 +233,7 @@ impl Connection {
         self.guard.check_control(from, len, limit)?;
         // Check the frame before any state changes, because it may be read again.
         header.whole(input)?;
+
         let state = self.channels.get_mut(channel).ok_or_else(unexpected)?;
         let due = state.contents.of_mut(from);
         // There is no fate if the refusal has already closed the channel.
@@ -235,6 +241,7 @@ impl Connection {
             *due = Content::Body(fate, content.body_size);
         }
         observe_control(from, len, limit, recorder);
+
         match *due {
             Content::Body(Fate::Passes { uncounted }, left) => {
                 let completes = uncounted.filter(|_| left == 0);
@@ -327,6 +334,7 @@ impl Connection {
         {
             return self.refuse(incoming, &excess, Some(Remedy::StopResending), recorder);
         }
+
         let (Some(limits), Some(state)) =
             (self.guard.limits(), self.channels.get(incoming.channel))
         else {
@@ -343,6 +351,7 @@ impl Connection {
         } else {
             &[]
         };
+
         let verdict = method.judge(
             limits,
             &state.consumers,
@@ -352,6 +361,7 @@ impl Connection {
         );
         let excess = Excess::of(verdict, size);
         let uncounted = excess.is_none().then_some(size);
+
         match excess {
             Some(excess) => {
                 let remedy = self
@@ -369,6 +379,7 @@ impl Connection {
                 self.sides.of_mut(from).stream.unfinished.begin();
             }
         }
+
         let follows_consumers = self.follows_consumers();
         if let Some(state) = self.channels.get_mut(incoming.channel) {
             if state.record_forwarded(&method, follows_consumers) {

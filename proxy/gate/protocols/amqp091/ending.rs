@@ -190,6 +190,7 @@ impl Connection {
         if self.close.has_ended() {
             return;
         }
+
         let is_open = self.is_accepted() && self.sides.client.layer == Layer::Opened;
         let is_closing = self.sides.client.is_closed;
         if is_open && !is_closing && !self.sides.broker.is_closed && !self.sides.broker.is_cut {
@@ -209,6 +210,7 @@ impl Connection {
             }
             self.sides.broker.is_closed = true;
         }
+
         let broker = &mut self.sides.broker;
         broker.owes_close_ok = broker.is_closed && !broker.is_cut && broker.layer < Layer::Closed;
         if !self.close.has_ended() {

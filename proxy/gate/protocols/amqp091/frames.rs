@@ -43,6 +43,7 @@ impl Connection {
         if self.is_ending_for(from) {
             return self.last_frame(from, input);
         }
+
         match (self.sides.of(from).layer, from) {
             (Layer::Header, Side::Client) => return self.protocol_header(input, recorder),
             // This letter is not a frame type.
@@ -57,6 +58,7 @@ impl Connection {
             (Layer::Closed, _) if !input.is_empty() => return Err(Halt::drop(input.len())),
             _ => {}
         }
+
         let header = arrived(frame_header(input)?)?;
         self.guard.admit(from, header.frame_len())?;
         let passing = self.frame(from, &header, input, recorder)?;
@@ -76,6 +78,7 @@ impl Connection {
                 len => Halt::drop(len),
             });
         }
+
         let header = arrived(frame_header(input)?)?;
         let may_matter = header.channel == Channel(0) || matches!(self.close, Close::Held(_));
         let is_long = header.frame_len() > self.guard.max_control_size();
@@ -89,6 +92,7 @@ impl Connection {
                 (_, Err(_)) => {}
             }
         }
+
         self.drop_frame(from, &header, input)
     }
 
@@ -109,11 +113,13 @@ impl Connection {
             }
             return self.pass(from, header, input);
         }
+
         let is_closing = from == Side::Client && self.sides.client.layer == Layer::Closing;
         let channel = self.channels.get(header.channel);
         if is_closing || channel.is_some_and(|channel| channel.discards(from)) {
             return self.discard(from, header, input, recorder);
         }
+
         match header.frame_type {
             FrameType::Method => {
                 if header.frame_len() > self.guard.max_control_size() {
@@ -156,6 +162,7 @@ impl Connection {
         if from == Side::Broker {
             return self.pass(from, header, input);
         }
+
         let (len, ceiling) = (header.frame_len(), self.guard.max_control_size());
         let streamed = self.guard.streamed_ceiling(len);
         let limit = match input.get(FrameHeader::LEN..FrameHeader::LEN + 4) {
@@ -166,11 +173,13 @@ impl Connection {
             None => return Err(Halt::NeedMore(FrameHeader::LEN + 4)),
         };
         self.guard.check_control(from, len, limit)?;
+
         let passing = self.pass(from, header, input)?;
         observe_control(from, len, limit, recorder);
         if let Some(state) = self.channels.get_mut(header.channel) {
             state.consumers.request();
         }
+
         // The rest of the handshake cannot be followed without this method.
         if self.sides.client.layer < Layer::Opened && self.forward_unread() {
             return Err(Halt::Over);
@@ -280,6 +289,7 @@ impl Connection {
         if header.frame_type != FrameType::Method || len > self.guard.max_control_size() {
             return self.drop_frame(from, header, input);
         }
+
         let method = method(self.version, header, arrived(header.whole(input)?)?)?;
         match (header.channel, from, &method) {
             (Channel(0), _, Method::ConnectionCloseOk) => {
@@ -292,6 +302,7 @@ impl Connection {
             (channel, Side::Client, _) if self.discarded_method(channel, &method)? => {}
             _ => return Err(Halt::drop(len)),
         }
+
         Ok(len)
     }
 }

@@ -67,12 +67,14 @@ impl Connection {
     ) -> Result<(), Halt> {
         use Layer as L;
         use Method as M;
+
         if from == Side::Client && matches!(method, M::ConnectionClose(_)) {
             self.release_closes();
             if !self.sides.broker.stream.to_send.is_empty() {
                 return Err(Halt::Wait);
             }
         }
+
         let layer = match (from, self.sides.of(from).layer, method) {
             (_, _, M::ConnectionClose(close)) => {
                 self.guard.record_close(from, reason(close));
@@ -112,6 +114,7 @@ impl Connection {
             // The other side judges everything else.
             _ => return Ok(()),
         };
+
         self.sides.of_mut(from).layer = layer;
         if from == Side::Broker && layer > L::Opened {
             self.guard.end_handshake();

@@ -108,6 +108,7 @@ impl<'a> ContentMethod<'a> {
             address.truncate(len);
             return verdict;
         }
+
         let mut verdict = Verdict::Allowed;
         for key in std::iter::once(routing_key).chain(copies(properties)) {
             write_address(exchange, key, address);

@@ -33,6 +33,7 @@ impl Connection {
         if self.sides.of(from).layer < Layer::Opened {
             return Err(unexpected());
         }
+
         let content = ContentMethod::of(method);
         let Some(state) = self.channels.get_mut(channel) else {
             return match (from, method, content) {
@@ -44,6 +45,7 @@ impl Connection {
                 _ => Ok(len),
             };
         };
+
         // No method may interrupt a content (AMQP 0-9-1 §4.2.6).
         if !matches!(state.contents.of(from), Content::None)
             || content.is_some_and(|it| it.sender() != from)
@@ -56,12 +58,14 @@ impl Connection {
             }
             return self.content_method(from, header, content, input, recorder);
         }
+
         if let M::BasicConsume(Consume { no_ack, .. }) | M::BasicGet(Get { no_ack, .. }) = method {
             match no_ack {
                 true => self.no_ack_channels.add(channel),
                 false => self.guard.deliveries.add_jobs(),
             }
         }
+
         let is_settling = matches!(method, M::BasicAck(_) | M::BasicReject(_) | M::BasicNack(_));
         if from == Side::Client && !is_settling && !matches!(method, M::BasicGet(_)) {
             state.consumers.request();
@@ -79,11 +83,13 @@ impl Connection {
             }
             state.finish_jobs(method);
         }
+
         if let ChannelMode::Tx(transaction) = &mut state.mode
             && matches!(method, M::BasicCancel(_) | M::Other(BASIC_QOS))
         {
             transaction.unblock();
         }
+
         match (from, method, &mut state.mode) {
             (Side::Client, M::ChannelOpen, _) => self.channel_open(channel)?,
             (_, M::ChannelClose(close), _) => {
@@ -139,6 +145,7 @@ impl Connection {
             }
             _ => self.consumes(from, header, method)?,
         }
+
         Ok(len)
     }
 
@@ -151,6 +158,7 @@ impl Connection {
         let ChannelMode::Confirm(confirms) = &mut state.mode else {
             return Ok(());
         };
+
         // Confirms out of order must not end the connection, nor the watch over its jobs.
         if weight >= Channels::MAX_WEIGHT / 4 {
             confirms.forget_gaps();
@@ -162,6 +170,7 @@ impl Connection {
             self.release_nack(channel);
             return self.confirm(channel, ack, frame);
         }
+
         let (earlier, last) = confirms.confirm(ack, held);
         let is_replaced = !earlier.is_empty() || last != ack;
         if is_replaced {
@@ -173,6 +182,7 @@ impl Connection {
             stream.release(frame);
             set_last_confirm(&mut stream.to_send, frame.len(), last);
         }
+
         if state.confirm_wait.is_waiting() && !state.has_unconfirmed() {
             self.release_close(channel);
         }
@@ -210,12 +220,14 @@ impl Connection {
         if !self.follows_consumers() {
             return Ok(());
         }
+
         // Queue names and prefetches are kept only below half the ceiling, so that they never end a connection.
         let has_room = self.channels.weight() < Channels::MAX_WEIGHT / 2;
         let keeps_queue = self.needs_queues() && has_room;
         let Some(state) = self.channels.get_mut(channel) else {
             return Ok(());
         };
+
         let mut supply = Supply::Other;
         if let Method::BasicConsume(Consume {
             queue,
@@ -240,6 +252,7 @@ impl Connection {
                 }
             }
         }
+
         let consumers = &mut state.consumers;
         match (from, method) {
             (Side::Client, Method::BasicConsume(consume)) => {
@@ -266,6 +279,7 @@ impl Connection {
             (Side::Broker, Method::BasicGetEmpty) => consumers.get_answered(),
             _ => return Ok(()),
         }
+
         self.weigh(channel)
     }
 }

@@ -32,6 +32,7 @@ impl Connection {
         ) else {
             return Ok(None);
         };
+
         Ok(marked_size(incoming.properties()?).map(|size| {
             let (_, limit) =
                 incoming
@@ -63,6 +64,7 @@ impl Connection {
             _ => NONE,
         };
         self.report(incoming, excess, remedy, recorder);
+
         let text = text(excess.size, &excess.limit);
         let close_text = || format!("PRECONDITION_FAILED - {text}");
         let MethodId { class, method: id } = MethodId::BASIC_PUBLISH;
@@ -73,6 +75,7 @@ impl Connection {
                 _ => (0, 0),
             },
         };
+
         let (channel, mut replies) = (incoming.channel, Replies::default());
         match (action, incoming.method) {
             (Action::Close, _) => {
@@ -116,6 +119,7 @@ impl Connection {
                 } else {
                     reject(&mut replies.settles, channel, deliver.delivery_tag);
                 }
+
                 let mode = self.channels.get(channel).map(|state| &state.mode);
                 if matches!(mode, Some(ChannelMode::Tx(_))) {
                     replies.in_transaction = Some(RefusedDelivery {
@@ -130,6 +134,7 @@ impl Connection {
             }
             (Action::Reject, ContentMethod::Return) | (Action::Drop, _) => {}
         }
+
         if let (ContentMethod::GetOk(_), Some(state)) =
             (incoming.method, self.channels.get_mut(channel))
         {
@@ -165,6 +170,7 @@ impl Connection {
                 hints.is_job_at_risk = !state.jobs.is_empty();
             }
         }
+
         if (incoming.from, action, self.guard.on_oversize())
             == (Side::Client, Action::Detach, OnOversize::Reject)
         {
@@ -172,6 +178,7 @@ impl Connection {
             hints.returns_job =
                 state.and_then(|it| self.escalation(incoming, it)) == Some(Escalation::ReturnJobs);
         }
+
         let refusal = excess.to_refusal(incoming.from, action, Some(&self.address));
         self.guard
             .over_limit(incoming.size, refusal, hints, recorder);
@@ -256,6 +263,7 @@ impl Connection {
         let Some(state) = self.channels.get(incoming.channel) else {
             return Action::Drop;
         };
+
         match self.guard.on_oversize() {
             // A side has closed the connection, so no answer is possible.
             _ if self.sides.client.is_closed || self.sides.broker.is_closed => Action::Drop,

@@ -160,6 +160,7 @@ impl Connection {
         let Close::Held(held) = &mut self.close else {
             return;
         };
+
         match (method, held.channels.get_mut(channel)) {
             (Method::BasicCancelOk(tag), Some(state)) => state.consumers.end(tag),
             // The name of this consumer was not known before.

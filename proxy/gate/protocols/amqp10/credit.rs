@@ -119,6 +119,7 @@ impl LinkCredit {
                 self.granted = grant.link_credit;
             }
         }
+
         let mut changes = Vec::new();
         if let Some(advertised) = self.advertise() {
             if advertised.delivery_count != flow.delivery_count
@@ -130,6 +131,7 @@ impl LinkCredit {
                 changes.push((Flow::LINK_CREDIT, uint(advertised.link_credit)));
             }
         }
+
         changes
     }
 

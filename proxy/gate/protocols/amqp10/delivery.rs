@@ -155,6 +155,7 @@ impl Delivery {
             _ if self.settled || self.answer == RefusalOutcome::Accepted => Action::Drop,
             _ => Action::Reject,
         };
+
         self.action = Some(action);
         let excess = Excess {
             verdict: guard.verdict_on_excess(),

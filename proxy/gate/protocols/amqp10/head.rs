@@ -56,6 +56,7 @@ pub(super) fn head<'a>(
         let size = Announced::default();
         return Ok(MessageHead { payload, len, size });
     }
+
     let whole = match message_size(&payload) {
         Parsed::Value(size) => size,
         Parsed::NeedMore(bytes) if bytes > ceiling => None,
@@ -69,6 +70,7 @@ pub(super) fn head<'a>(
             size
         }
     };
+
     let size = whole.map_or_else(
         || Announced::AtLeast(size_before_body(&payload)),
         Announced::Whole,
@@ -92,6 +94,7 @@ fn spread(
         if left <= 1 || at + FrameHeader::LEN > ceiling {
             return Ok(None);
         }
+
         let header = match frame_header(frame) {
             Ok(Parsed::Value(header)) => header,
             Ok(Parsed::NeedMore(bytes)) => return Err(Halt::NeedMore(at + bytes)),
@@ -103,6 +106,7 @@ fn spread(
         }
         let frame = frame.get(..header.frame_len()).ok_or(Halt::NeedMore(end))?;
         at = end;
+
         if header.is_empty() || header.channel != incoming.header.channel {
             continue;
         }
@@ -121,6 +125,7 @@ fn spread(
         if transfer.handle != incoming.transfer.handle {
             continue;
         }
+
         payload.extend_from_slice(frame.get(transfer.payload_at..).unwrap_or_default());
         match message_size(payload) {
             Parsed::Value(size) => return Ok(size),

@@ -66,6 +66,7 @@ impl OwnFrame {
                     }
                     OwnOutcome::Undeliverable => undeliverable_state(&mut state, txn_id),
                 }
+
                 let mut one = of_run(Role::Receiver, (*id, *id));
                 (one.settled, one.state) = (*settled, Some(&state[..]));
                 encode::disposition(out, channel, &one);

@@ -41,6 +41,7 @@ impl Wanted<'_> {
             id: id.map(|_| uint(self.id)),
             ..ChangedFields::default()
         };
+
         match self.rewrite.map(|rewrite| rewrite.how) {
             None | Some(How::RolledBack) => {}
             Some(How::Unsettled) => {
@@ -59,6 +60,7 @@ impl Wanted<'_> {
                 fields.settled = is_unsettled.then(|| boolean(true));
             }
         }
+
         fields
     }
 
@@ -104,6 +106,7 @@ pub(super) fn front(
     else {
         return None;
     };
+
     let mut taken = incoming.transfer.payload_at;
     let mut start = Vec::new();
     if let Some(edit) = wanted.edit() {
@@ -111,6 +114,7 @@ pub(super) fn front(
         start.extend_from_slice(&edit.octets);
         taken += edit.at.end;
     }
+
     let rest = incoming.len().checked_sub(taken)?;
     let payload_len = start.len() + rest;
     let mut bytes = fields.head(body, payload_len)?;
@@ -126,12 +130,14 @@ pub(super) fn front(
         bytes.append(&mut start);
         return Some((Decision::replace(taken, bytes, rest), None));
     }
+
     fields.more = Some(boolean(true));
     let room = wanted.ceiling.checked_sub(fields.head(body, 0)?.len())?;
     bytes = fields.head(body, room)?;
     let behind = start.split_off(start.len().min(room));
     let now = room - start.len();
     bytes.append(&mut start);
+
     let continuation = Transfer {
         delivery_id: None,
         delivery_tag: None,

@@ -69,6 +69,7 @@ impl FailedTransactions {
         if incoming.input.len() < incoming.len() {
             return Err(Halt::NeedMore(incoming.len()));
         }
+
         let (txn_id, to_rollback) = match transaction_request(incoming.payload()) {
             Some(TransactionRequest::Discharge {
                 txn_id,
@@ -77,6 +78,7 @@ impl FailedTransactions {
             Some(TransactionRequest::Declare) => return Ok(Request::Forward),
             None => return Ok(self.judge_unread()),
         };
+
         if incoming.transfer.aborted
             || incoming.transfer.settled == Some(true) && to_rollback.is_some()
         {

@@ -194,6 +194,7 @@ impl Translator {
         if !settled && named.len() > Self::MOST_NAMED.limit {
             return None;
         }
+
         let mut runs = Vec::new();
         if first < self.base {
             runs.push((first, last.min(self.base - 1)));
@@ -207,6 +208,7 @@ impl Translator {
                 _ => runs.push((from, to)),
             }
         }
+
         if settled {
             self.settle(origin, first, last);
         }

@@ -143,6 +143,7 @@ pub(super) fn log_in(
     if !connect.client_id.is_empty() {
         guard.names_mut().set_client(connect.client_id);
     }
+
     let password = credentials.and_then(|it| match it {
         Credentials::Password(password) => Some(password),
         Credentials::Method => None,
@@ -150,6 +151,7 @@ pub(super) fn log_in(
     let Some(name) = connect.user_name.map(String::from_utf8_lossy) else {
         return guard.log_in(&Login::anonymous().with_password(password.unwrap_or_default()));
     };
+
     let login = match name.rsplit_once(':') {
         None => Login::named(&name, None),
         Some((vhost, user)) if guard.settings().mqtt.vhost == VhostSource::UserName => {
@@ -162,6 +164,7 @@ pub(super) fn log_in(
             Login::named(&name, Some(user))
         }
     };
+
     // A broker may replace the user name by the name in the certificate, without a sign to the client.
     let login = match (password, guard.presented_subject()) {
         (Some(_), None) => login,

@@ -78,6 +78,7 @@ impl Connection {
         {
             guard.names_mut().set_vhost(name);
         }
+
         Self {
             guard,
             stage: Stage::AwaitingConnect,
@@ -131,6 +132,7 @@ impl Connection {
         if self.close_is_due() {
             self.answers.stop_waiting();
         }
+
         let Peer { refused, walk, .. } = &mut self.sides.client;
         if let (Stage::Connected { resumed }, Some(client)) = (self.stage, &self.client)
             && !self
@@ -145,6 +147,7 @@ impl Connection {
                 Some((PACKET_TOO_LARGE, text)),
             );
         }
+
         if self.close_is_due()
             && let Some(close) = &mut self.pending_close
             && !std::mem::replace(&mut close.is_sent, true)

@@ -35,6 +35,7 @@ impl Connection {
             let packet = input.get(..len).ok_or(Halt::NeedMore(len))?;
             return self.whole_connect(&start.header, version, packet, recorder);
         }
+
         // A CONNECT that is too long to be read, or of an unknown version, is forwarded. Further packets wait for
         // the broker's answer. The version is in the first bytes, so a refusal can have the right format.
         self.client = Some(Client::unread(start.version.unwrap_or(Version::V3)));
@@ -42,6 +43,7 @@ impl Connection {
         self.guard.control(Side::Client, len, limit, recorder)?;
         self.guard.identify();
         self.guard.admit_no_more();
+
         // Its topic alias settings are unknown.
         self.sides.client.has_aliases = true;
         self.sides.broker.has_aliases = true;
@@ -65,6 +67,7 @@ impl Connection {
             .insert(Client::new(version, &connect, credentials.as_ref()));
         log_in(&mut self.guard, &connect, credentials)?;
         self.guard.identify();
+
         if let (Some(will), Some(limits)) = (&connect.will, self.guard.limits()) {
             let topic = will.topic;
             let counts = self.guard.settings().mqtt.message_size;
@@ -85,6 +88,7 @@ impl Connection {
                 return Err(self.too_large(Side::Client, excess.text()));
             }
         }
+
         self.stage = Stage::Connecting;
         self.answers_broker =
             self.guard.settings().may_change || client.can_lose_messages(&self.guard);
@@ -97,6 +101,7 @@ impl Connection {
         }
         self.sides.broker.has_aliases = connect.topic_alias_maximum > 0;
         self.set_keep_alive(keep_alive(header, packet).unwrap_or(0));
+
         self.guard.admitted(Side::Client, packet.len(), recorder);
         Ok(packet.len())
     }
@@ -119,6 +124,7 @@ impl Connection {
             self.disconnected(Side::Broker, Some(refusal_reason(code)));
             return Ok(());
         }
+
         let len = header.packet_len();
         let is_awaited = self.stage == Stage::Connecting;
         let mut result = Ok(());
@@ -133,6 +139,7 @@ impl Connection {
             if !has_shared_subscriptions(header, whole) {
                 self.delivery_refusal = DeliveryRefusal::AlwaysError;
             }
+
             let own = maximum_packet_size(header, whole);
             self.guard
                 .report_limit(BrokerLimit::new(LimitSign::Advertised, own.map(u64::from)));
@@ -151,6 +158,7 @@ impl Connection {
                 self.advertised = own;
             }
         }
+
         self.guard.accept();
         if is_awaited {
             let resumed = flags & SESSION_PRESENT != 0;
@@ -186,6 +194,7 @@ impl Connection {
                 .has_client_paused
                 .then_some(MAX_ADVERTISED);
         }
+
         let limit = limits.largest(Direction::ToBroker).size.0;
         let limit = usize::try_from(limit).ok().filter(|&limit| limit > 0)?;
         let size = match self.guard.settings().mqtt.message_size {
@@ -197,6 +206,7 @@ impl Connection {
             // The length of the packet around the payload is unknown.
             MessageSize::Payload => return None,
         };
+
         let size = u32::try_from(size).ok()?;
         (size <= MAX_ADVERTISED).then_some(size)
     }

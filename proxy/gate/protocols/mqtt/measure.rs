@@ -82,6 +82,7 @@ impl<'a> Measured<'a> {
             publish,
             packet,
         } = *head;
+
         let (topic, alias) = topic(head, sender, guard)?;
         // The bytes that an alias has saved.
         let topic_len = match topic {
@@ -94,6 +95,7 @@ impl<'a> Measured<'a> {
             0 => header.packet_len(),
             _ => packet_len(whole),
         };
+
         let counts = guard.settings().mqtt.message_size;
         // Properties can be as long as a packet. Without this, a limit for payloads could be evaded with
         // them.
@@ -114,6 +116,7 @@ impl<'a> Measured<'a> {
                 counts.of(packet_len(publishers), publishers, publish.payload_len)
             }
         };
+
         let len = match alias {
             AliasUse::NeedsRepair(_) => whole_len,
             _ => header.packet_len(),
@@ -139,6 +142,7 @@ impl<'a> Measured<'a> {
         let is_judged_by_topic =
             || limits.heeds_addresses(direction) && !limits.allow_anywhere(direction, self.judged);
         let needs_repair = matches!(self.alias, AliasUse::NeedsRepair(_));
+
         // The topic is needed, but not known.
         let missing = match self.topic {
             Topic::Unread if !limits.allow_anywhere(direction, u64::MAX) => {
@@ -155,11 +159,13 @@ impl<'a> Measured<'a> {
             let verdict = limits.weigh(&limit, u64::MAX);
             return Excess::of(verdict, size as u64).zip(Some(OnOversize::Reject));
         }
+
         let verdict = limits.judge(direction, self.topic.text(), self.judged);
         let excess = Excess::of(verdict, self.size);
         if excess.is_some() || head.from == Side::Client {
             return excess.zip(Some(guard.on_oversize()));
         }
+
         // A packet over the receiver's own maximum is always dropped, whatever `--on-oversize` says
         // (MQTT 5.0 §3.1.2.11.4). Its length is the one that would be sent.
         let verdict = client.own_verdict(limits, self.len);
@@ -188,6 +194,7 @@ fn topic<'a>(
             _ => (own, AliasUse::MaySet),
         });
     }
+
     let alias = match publish.properties_len {
         0 => None,
         _ => arrived(publish.topic_alias(head.header, head.packet))?,
@@ -198,6 +205,7 @@ fn topic<'a>(
     if !publish.topic.is_empty() {
         return Ok((own, AliasUse::Sets(alias)));
     }
+
     let Some((known, kept)) = sender
         .aliases
         .as_ref()

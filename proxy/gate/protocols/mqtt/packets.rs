@@ -27,6 +27,7 @@ impl Connection {
                 .of_mut(from)
                 .read_properties(from.direction(), input, recorder);
         }
+
         let version = match (self.stage, from, &self.client) {
             // A client may send nothing after its DISCONNECT (MQTT 5.0 §3.14.4).
             (Stage::Disconnected, Side::Client, _) => {
@@ -44,6 +45,7 @@ impl Connection {
             // The broker may not send anything before the CONNECT.
             _ => return Err(Halt::Wait),
         };
+
         // These begin a PUBLISH with QoS 0, which needs no bookkeeping.
         if let [0x30 | 0x31, ..] = input {
             let run = self.fast_path(from, version, input, recorder);
@@ -51,6 +53,7 @@ impl Connection {
                 return Ok(run);
             }
         }
+
         let len = self.packet(from, version, input, recorder)?;
         self.guard.admitted(from, len, recorder);
         Ok(len)
@@ -65,6 +68,7 @@ impl Connection {
         else {
             return 0;
         };
+
         let direction = from.direction();
         let counts = self.guard.settings().mqtt.message_size;
         // A larger message is judged or observed by its topic.
@@ -77,6 +81,7 @@ impl Connection {
             Side::Client => u32::MAX,
             Side::Broker => client.maximum_packet_size.min(self.watched_from),
         };
+
         let mut rest = input;
         while let Some(packet) = common_publish(version, rest)
             && let Some(behind) = rest.get(packet.packet_len..)
@@ -102,6 +107,7 @@ impl Connection {
         recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         let header = &arrived(fixed_header(packet)?)?;
+
         match (header.packet_type, from) {
             (PacketType::Publish, _) => {
                 let publish = &arrived(publish(header, version, packet)?)?;
@@ -149,10 +155,12 @@ impl Connection {
             P::Disconnect => reason = reason_code(header, packet)?,
             _ => {}
         }
+
         let len = header.packet_len();
         self.guard.admit(Side::Client, len)?;
         let limit = self.guard.streamed_ceiling(len);
         self.guard.control(Side::Client, len, limit, recorder)?;
+
         self.has_odd_packet |= !packet.first().copied().is_some_and(begins_usual_packet);
         if let (Some(id), Some(broker_acks)) = (acknowledged, &mut self.broker_acks) {
             broker_acks.acknowledged(header.packet_type, id);
@@ -164,6 +172,7 @@ impl Connection {
                 self.long_delivery = None;
             }
         }
+
         match header.packet_type {
             P::Pubrel => self.answers.forwarded(),
             P::Pingreq if self.paho_java.as_mut().is_some_and(|it| it.requested()) => {
@@ -182,6 +191,7 @@ impl Connection {
             }
             _ => {}
         }
+
         Ok(len)
     }
 
@@ -211,12 +221,14 @@ impl Connection {
             }
             _ => {}
         }
+
         let len = header.packet_len();
         if let Some(USE_ANOTHER_SERVER | SERVER_MOVED) = answer.map(|[_, code]| code).or(reason) {
             self.note_server_reference(header, packet)?;
         }
         let limit = self.guard.streamed_ceiling(len);
         self.guard.control(Side::Broker, len, limit, recorder)?;
+
         match header.packet_type {
             P::Puback | P::Pubrec | P::Pubcomp => self.answers.answered(),
             // This answers a PINGREQ that sizegate has sent, or one that it has already answered itself.
@@ -230,6 +242,7 @@ impl Connection {
             self.note_size_refusal(reason, self.longest_request.into());
             self.disconnected(Side::Broker, disconnect_reason(reason));
         }
+
         Ok(len)
     }
 

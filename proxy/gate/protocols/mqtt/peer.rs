@@ -142,6 +142,7 @@ impl Peer {
             0 => return Err(Halt::NeedMore(input.len() + 1)),
             len => len,
         };
+
         rest.alias = read.alias.or(rest.alias);
         debug_assert!(
             (1..=rest.left).contains(&len),
@@ -151,6 +152,7 @@ impl Peer {
         if rest.left > 0 {
             return rest.fate.of_part(len);
         }
+
         let rest = self.long_properties.take().expect("they were just read");
         if let Some(alias) = rest.alias.and_then(NonZeroU16::new) {
             self.set_alias(alias, &rest.topic, &rest.fate);

@@ -35,12 +35,14 @@ impl Connection {
         let direction = from.direction();
         let stream = self.sides.of(from);
         let limits = self.guard.limits().expect("a client has sent a CONNECT");
+
         // Reading the properties costs time, so a message with an alias takes the long way only if its topic matters.
         let may_have_alias = stream.has_aliases && publish.properties_len > 0;
         let needs_topic = || counts_topics(&self.guard, from) || limits.is_debugged();
         if may_have_alias && (stream.aliases.is_some() || needs_topic()) {
             return self.judge_with_properties(head, recorder);
         }
+
         let counts = self.guard.settings().mqtt.message_size;
         let size = counts.of(len, head.header.remaining_length, publish.payload_len);
         // A client can announce a Maximum Packet Size of its own, which applies beside the operator's limit.
@@ -49,12 +51,14 @@ impl Connection {
         if !matches!(verdict, Verdict::Allowed) || !fits {
             return self.judge_with_properties(head, recorder);
         }
+
         // Before the broker has accepted the client, only a few bytes may pass. The packet may then be read again, so
         // nothing is counted before this line.
         self.guard.admit(from, len)?;
         if recorder.wants(direction, size) {
             self.report_allowed(from, publish.topic, size, recorder);
         }
+
         // Most packets are whole, and need no record between their first and their last byte.
         if LastFrame::of(len, head.packet) == LastFrame::Whole {
             recorder.message(direction, VerdictKind::Allowed, size);
@@ -63,6 +67,7 @@ impl Connection {
             unfinished.begin();
             unfinished.end(direction, size, LastFrame::Partial, recorder);
         }
+
         self.passes(head);
         Ok(len)
     }
@@ -85,6 +90,7 @@ impl Connection {
         {
             self.guard.admit(head.from, measured.len)?;
         }
+
         self.report(head, &measured, excess.as_ref(), recorder);
         let Measured { size, alias, .. } = measured;
         let fate = match excess {
@@ -102,6 +108,7 @@ impl Connection {
                 return Err(self.too_large(head.from, excess.text()));
             }
         };
+
         self.carry_out(head, alias, fate, recorder)
     }
 
@@ -155,6 +162,7 @@ impl Connection {
             publish,
             packet,
         } = *head;
+
         if fate.is_forwarded() {
             self.passes(head);
         }
@@ -166,10 +174,12 @@ impl Connection {
             peer.long_properties = Some(LongProperties::new(publish, fate));
             return before_properties;
         }
+
         // The sender will use the alias even if this packet is refused.
         if let AliasUse::Sets(alias) = alias {
             peer.set_alias(alias, publish.topic, &fate);
         }
+
         let len = peer.end_publish(
             fate,
             from.direction(),
@@ -200,6 +210,7 @@ impl Connection {
             publish,
             packet,
         } = *head;
+
         let mut bytes = Vec::new();
         let sender = self.sides.of_mut(from);
         let known = sender.aliases.as_ref().and_then(|it| it.get(alias));
@@ -214,6 +225,7 @@ impl Connection {
                 .record_exceeded(Ceiling::new("bytes of an MQTT packet", LONGEST_PACKET));
             return self.too_large(from, "No packet is long enough for its topic".into());
         }
+
         if let Some(aliases) = &mut sender.aliases {
             aliases.receiver_knows(alias);
         }

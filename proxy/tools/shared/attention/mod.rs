@@ -118,6 +118,7 @@ pub(super) fn attention(full: &FullReport) -> Vec<Attention> {
         list.extend(of_unlisted_senders(full, direction));
     }
     list.extend(other_marked_rules(full, &list));
+
     list.sort_by_key(|it| {
         let percent = it
             .largest
@@ -154,6 +155,7 @@ fn problems(full: &FullReport) -> Vec<Attention> {
             all.clone()
                 .filter_map(|it| it.client.clone().or(it.peer.map(|it| it.to_string()))),
         );
+
         Some(Attention {
             // A problem without a client concerns all clients.
             severity: if names.is_empty() {
@@ -176,6 +178,7 @@ fn problems(full: &FullReport) -> Vec<Attention> {
             ..Attention::default()
         })
     });
+
     rows.collect()
 }
 
@@ -198,6 +201,7 @@ fn of_sender(full: &FullReport, row: &GroupReport, direction: Direction) -> Vec<
         Some(Standing::Near) => (Concern::Near, 0),
         _ => return Vec::new(),
     };
+
     let largest = Measured {
         size: way.largest,
         limit: way.traffic.limit,
@@ -298,6 +302,7 @@ fn other_marked_rules(full: &FullReport, list: &[Attention]) -> Vec<Attention> {
         .iter()
         .enumerate()
         .filter(|(_, it)| !named.contains(&it.rule));
+
     let rows = others.filter_map(|(at, rule)| {
         let kind = match rule.mark? {
             Mark::Near => Concern::Near,
@@ -321,6 +326,7 @@ fn other_marked_rules(full: &FullReport, list: &[Attention]) -> Vec<Attention> {
             )
         })
     });
+
     rows.collect()
 }
 
@@ -349,6 +355,7 @@ fn about_size(
         Concern::Near => (Severity::Warning, format!("near its {limit}")),
         Concern::Problem => unreachable!("a problem has no size"),
     };
+
     let source = match &*largest.rule {
         "--max-message-size" | "--max-receive-size" => {
             format!("the default is {}", exact_limit(largest.limit))
@@ -356,6 +363,7 @@ fn about_size(
         rule => format!("the rule is {}", without_flag(rule)),
     };
     let bound = if messages > 1 { "up to " } else { "" };
+
     Attention {
         kind,
         severity,

@@ -51,6 +51,7 @@ async fn respond<B>(request: &Request<B>, facts: Facts) -> Response<Full<Bytes>>
     if request.method() != Method::GET {
         return method_not_allowed("GET");
     }
+
     match request.uri().path() {
         "/" => found("text/html; charset=utf-8", document::html()),
         "/live.json" => {

@@ -107,6 +107,7 @@ pub(super) fn keys(controls: &Controls, width: u16) -> Line<'static> {
             .dim()
             .into();
     }
+
     let measure = controls.next_measure().pick("n by bytes", "n by messages");
     let span = match controls.query.span {
         query::Span::Hour => "d day",
@@ -117,6 +118,7 @@ pub(super) fn keys(controls: &Controls, width: u16) -> Line<'static> {
         Direction::ToClient => "s sent",
     };
     let (filter, details) = ("/ filter", "Enter details");
+
     let own = match controls.view {
         _ if controls.overlay.is_some() => vec!["Esc back", "↑↓ scroll"],
         View::Overview | View::Users | View::Clients => {
@@ -140,6 +142,7 @@ pub(super) fn keys(controls: &Controls, width: u16) -> Line<'static> {
         View::Sizes => vec![filter, details, direction, "→ more columns"],
         View::Problems | View::Addresses | View::Rules => vec![filter, details, "→ more columns"],
     };
+
     let last = format!(
         "p {}  ? help  q quit",
         if controls.is_paused {

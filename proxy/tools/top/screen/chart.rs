@@ -37,6 +37,7 @@ pub(super) fn draw(
     };
     let slots = scope.query.span.of(timeline);
     caption(scope, slots, area.width).render(area, buffer);
+
     let (most, minutes) = match scope.query.span {
         Span::Hour => (60, 1),
         Span::Day => (72, 20),
@@ -53,6 +54,7 @@ pub(super) fn draw(
     };
     let [_, bars, marks, axis] =
         Layout::vertical([Length(1), Fill(1), Length(1), Length(1)]).areas(plot);
+
     let newest_first = slots.iter().rev().take(visible.into());
     let highest = newest_first
         .clone()
@@ -69,6 +71,7 @@ pub(super) fn draw(
         .direction(RenderDirection::RightToLeft)
         .cyan()
         .render(bars, buffer);
+
     "─".repeat(plot.width.into()).dim().render(marks, buffer);
     for (slot, number) in newest_first.zip(1..) {
         let mark = match slot.way(scope.query.direction).0.refused {
@@ -85,6 +88,7 @@ pub(super) fn draw(
             buffer,
         );
     }
+
     let label = |minutes: u16| match minutes % 60 {
         0 => format!("{}h ago", minutes / 60),
         _ => format!("{minutes}m ago"),
@@ -109,6 +113,7 @@ fn caption(scope: &Scope<'_>, slots: &[SlotReport], width: u16) -> Line<'static>
         );
         line += format!("All {} {bytes}, {messages} msg/s", query.verb()).bold();
     }
+
     let active = slots.iter().filter(|it| load(scope, it) > 0);
     if let Some(peak) =
         active.max_by(|a, b| settled_rate(scope, a).total_cmp(&settled_rate(scope, b)))
@@ -116,6 +121,7 @@ fn caption(scope: &Scope<'_>, slots: &[SlotReport], width: u16) -> Line<'static>
         let rate = peak.rate(load(scope, peak));
         let rate = measure.pick(byte_rate(rate), format!("{} msg/s", message_rate(rate)));
         line.push_span(format!("   peak {rate}, {} ago", ago(peak)));
+
         let (_, lists) = peak.way(query.direction);
         let [users, clients] = scope.filter.busy(lists);
         let names = [&clients[..], &[]].map(|clients| leader(lists, &users, clients, measure));
@@ -126,6 +132,7 @@ fn caption(scope: &Scope<'_>, slots: &[SlotReport], width: u16) -> Line<'static>
         let ending = endings.find(|it| line.width() + it.width() <= width.into());
         line.extend(ending.filter(|_| scope.filter.is_empty()));
     }
+
     line
 }
 

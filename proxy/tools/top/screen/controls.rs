@@ -77,6 +77,7 @@ impl Controls {
             .as_ref()
             .map_or(self.cursor.page(), |it| it.page)
             .cast_signed();
+
         match code {
             KeyCode::Up | KeyCode::Char('k') => self.step(-1),
             KeyCode::Down | KeyCode::Char('j') => self.step(1),

@@ -66,6 +66,7 @@ impl Cursor {
         let areas = Layout::vertical(heights(listings, area.height).map(Length))
             .spacing(1)
             .split(area);
+
         let mut grids = Vec::new();
         let mut before = 0;
         for (listing, area) in listings.iter().zip(&*areas) {
@@ -83,6 +84,7 @@ impl Cursor {
             before += rows;
             grids.push(grid);
         }
+
         let widest = grids.iter().map(Grid::full_width).max().unwrap_or(0);
         self.shift = self.shift.min(widest.saturating_sub(area.width.into()));
         for (grid, area) in grids.into_iter().zip(&*areas) {

@@ -19,6 +19,7 @@ use crate::tools::top::tables::{Row, Scope, Subject, bound, byte_rate, message_r
 
 pub(super) fn details(sheet: &mut Sheet, scope: &Scope<'_>, row: &Row<'_>) {
     let mut details = Details { sheet, scope };
+
     match row.subject {
         Subject::User(user) => details.user(user),
         Subject::Client(client) => details.group(client),
@@ -150,6 +151,7 @@ impl Details<'_> {
             return self.sheet.title(&format!("{title}: nothing; {limit}"));
         }
         self.sheet.title(&format!("{title}: {limit}"));
+
         let largest = [
             Some(bytes(way.largest)),
             way.limit_percent.map(|it| format!("{it}% of the limit")),
@@ -163,6 +165,7 @@ impl Details<'_> {
             .map(|it| rates(it.bytes_per_second, it.messages_per_second));
         self.sheet
             .field("Now", &now.unwrap_or_else(|| self.scope.unavailable()));
+
         for (label, span) in [("Last hour", Span::Hour), ("Last day", Span::Day)] {
             let peak = way
                 .peak_messages_per_second
@@ -179,6 +182,7 @@ impl Details<'_> {
         if rule.amount.is_some() {
             return self.problems(&indexes(&full.problems, |it| it.text.contains(&rule.rule)));
         }
+
         let senders = if full.has_users {
             &full.by_user
         } else {
@@ -196,6 +200,7 @@ impl Details<'_> {
                 }
             }
         }
+
         self.refusals(
             &indexes(&full.oversized, |it| it.message.rule == rule.rule),
             0,
@@ -220,6 +225,7 @@ impl Details<'_> {
             "OVER THE LIMIT, {}{remark}",
             self.scope.covered(Span::Hour)
         ));
+
         let mut cause_before = None;
         for entry in entries {
             let it = &entry.message;
@@ -245,6 +251,7 @@ impl Details<'_> {
                     ),
                 );
             }
+
             let text = format!(
                 "{} {}: {} to {}",
                 count(it.messages),
@@ -289,6 +296,7 @@ impl Details<'_> {
             ago(slot)
         );
         self.sheet.field("Slot", &began);
+
         for (direction, title) in Direction::ALL.into_iter().zip(["SENT", "RECEIVED"]) {
             let (total, lists) = slot.way(direction);
             self.sheet.title(&format!("{title}: {}", sums(total)));
@@ -297,6 +305,7 @@ impl Details<'_> {
                     .map(|measure| unattributed(slot, direction, measure));
                 self.sheet.field("Unattributed", &format!("{bytes} of the bytes and {messages} of the messages, so the rates below may be too low"));
             }
+
             for (mut label, list) in ["Users", "Clients"]
                 .into_iter()
                 .zip(self.scope.filter.busy(lists))

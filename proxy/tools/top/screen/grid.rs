@@ -203,6 +203,7 @@ impl Widget for Grid<'_> {
         if self.listing.rows.is_empty() {
             return;
         }
+
         let (mut columns, room) = (
             self.columns(),
             usize::from(area.width).saturating_sub(MARKER.len()),
@@ -212,6 +213,7 @@ impl Widget for Grid<'_> {
             _ => self.scroll(&mut columns, room),
         }
         columns.retain(|it| it.width > 0);
+
         let headings = columns
             .iter()
             .map(|it| self.cell(it, &self.label(it.heading)));
@@ -219,6 +221,7 @@ impl Widget for Grid<'_> {
             let cells = columns.iter().map(|it| self.cell(it, row.cell(it.heading)));
             widgets::Row::new(cells).style(style_of(row.tone))
         });
+
         let table = Table::new(rows, columns.iter().map(|it| Length(it.width as u16)))
             .header(widgets::Row::new(headings).underlined())
             .column_spacing(GAP as u16)

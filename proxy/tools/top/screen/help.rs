@@ -10,6 +10,7 @@ pub(super) fn help(sheet: &mut Sheet, full: &FullReport) {
     for (keys, effect) in KEYS {
         sheet.field(keys, effect);
     }
+
     sheet.title("LEGEND");
     let own = ON_SCREEN.map(|(heading, meaning)| (heading.name.to_uppercase(), meaning));
     for (term, meaning) in own.into_iter().chain(legend()) {
@@ -19,6 +20,7 @@ pub(super) fn help(sheet: &mut Sheet, full: &FullReport) {
         "!, ▲",
         "below a bar: messages over their limit, and the selected slot",
     );
+
     if !full.sources.is_empty() {
         sheet.title("SNAPSHOTS");
     }

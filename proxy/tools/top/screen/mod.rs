@@ -80,6 +80,7 @@ impl Screen {
         if let Some(next) = self.next.take_if(|_| !self.controls.is_paused) {
             (self.report, self.taken) = next;
         }
+
         let rows = [Length(1), Length(1), Length(1), Fill(1), Length(1)];
         let [state, tabs, filter, body, keys] = Layout::vertical(rows).areas(buffer.area);
         let age = now.duration_since(self.taken).unwrap_or_default();
@@ -90,6 +91,7 @@ impl Screen {
         bars::tabs(self.controls.view).render(tabs, buffer);
         bars::choices(&self.controls, age).render(filter, buffer);
         bars::keys(&self.controls, keys.width).render(keys, buffer);
+
         let Controls {
             query,
             view,
@@ -108,6 +110,7 @@ impl Screen {
             Some(overlay) => views::draw_overlay(&scope, *view, overlay, cursor, body, buffer),
             None => views::draw(&scope, *view, cursor, body, buffer),
         }
+
         if self.is_old {
             buffer.set_style(body, Style::new().dim());
         }

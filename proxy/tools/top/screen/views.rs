@@ -78,10 +78,12 @@ pub(super) fn draw(
             attention.rows.truncate(most);
         }
     }
+
     let slot = match cursor.follow(&listings).map(|it| it.subject) {
         Some(Subject::Slot(slot)) => Some(slot),
         _ => None,
     };
+
     let mut notes = Sheet::new(area.width);
     for total in listings.iter().flat_map(|listing| &listing.total) {
         notes.text(total);
@@ -89,6 +91,7 @@ pub(super) fn draw(
     for note in self::notes(scope, view, cursor) {
         notes.text(&note);
     }
+
     let has_chart = view == View::Overview || slot.is_some();
     let [top, tables, busiest, bottom] = Layout::vertical([
         Length(if has_chart {
@@ -110,6 +113,7 @@ pub(super) fn draw(
         Length(notes.height()),
     ])
     .areas(area);
+
     chart::draw(scope, slot, top, buffer);
     cursor.draw(&listings, tables, buffer);
     if let Some(slot) = slot {
@@ -170,6 +174,7 @@ fn listings<'a>(scope: &Scope<'a>, view: View) -> Vec<Listing<'a>> {
 /// The sentences below the tables.
 fn notes(scope: &Scope<'_>, view: View, cursor: &Cursor) -> Vec<String> {
     let full = scope.full;
+
     match view {
         View::Timeline if full.timeline.is_none() => Vec::new(),
         _ if !cursor.is_on_row() && !scope.filter.is_empty() => {

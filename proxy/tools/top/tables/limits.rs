@@ -36,6 +36,7 @@ pub(crate) fn rules<'a>(scope: &Scope<'a>) -> Listing<'a> {
         ];
         Row::new((&it.rule, &it.kind), Subject::Rule(it), tone, cells)
     });
+
     let mut title = "RULES".to_owned();
     if !full.sources.is_empty() {
         title += &format!(", {}", scope.covered_entirely());
@@ -43,6 +44,7 @@ pub(crate) fn rules<'a>(scope: &Scope<'a>) -> Listing<'a> {
     if full.unlisted_rules > 0 {
         title += &format!(", {} not listed", counted(full.unlisted_rules, "more rule"));
     }
+
     Listing {
         title,
         printed: vec![LARGEST, APPLIED, LIMIT, RULE, OVER_IN_WORDS],
@@ -106,6 +108,7 @@ pub(crate) fn largest<'a>(scope: &Scope<'a>) -> Listing<'a> {
             cells,
         )
     });
+
     Listing {
         title: format!("LARGEST MESSAGES, {}", scope.covered(Span::Day)),
         printed: vec![SIZE, LIMIT, AGO, VHOST, CLIENT, FROM, DIRECTION, ADDRESS],
@@ -132,12 +135,14 @@ pub(crate) fn other_limits<'a>(scope: &Scope<'a>) -> Listing<'a> {
         Direction::ToBroker => (&full.report.sent, sent, "--max-message-size"),
         Direction::ToClient => (&full.report.received, received, "--max-receive-size"),
     };
+
     // Limits that would refuse as many messages as the next larger one say nothing new.
     let mut before = 0;
     let limits = traffic.other_limits.iter().rev().filter(|other| {
         let messages = other.refused.day.messages;
         std::mem::replace(&mut before, messages) != messages
     });
+
     let rows = limits.filter_map(|other| {
         let clients = other
             .refused
@@ -165,6 +170,7 @@ pub(crate) fn other_limits<'a>(scope: &Scope<'a>) -> Listing<'a> {
         (scope.filter.is_empty() || !clients.is_empty())
             .then(|| Row::new(other.limit, Subject::Cells, Tone::Plain, cells))
     });
+
     let mut title = format!("WHAT ANOTHER {flag} WOULD REFUSE");
     if !full.sources.is_empty() {
         title += ", before each snapshot";
@@ -181,6 +187,7 @@ pub(crate) fn other_limits<'a>(scope: &Scope<'a>) -> Listing<'a> {
             age(seconds)
         );
     }
+
     Listing {
         title,
         printed: vec![LIMIT, HOUR, DAY, MOST_FROM],

@@ -189,6 +189,7 @@ impl Scope<'_> {
 pub(super) fn headline(full: &FullReport) -> String {
     let report = &full.report;
     let mode = if report.dry_run { ", dry run" } else { "" };
+
     if let (Some(oldest), Some(newest)) = (full.sources.first(), full.sources.last()) {
         let mut ages = vec![age(newest.age_seconds), age(oldest.age_seconds)];
         ages.dedup();
@@ -200,6 +201,7 @@ pub(super) fn headline(full: &FullReport) -> String {
             ages.join(" to ")
         );
     }
+
     let block = blocked(full)
         .map(|text| format!(", {text}"))
         .unwrap_or_default();

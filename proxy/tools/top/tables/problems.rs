@@ -24,6 +24,7 @@ pub(crate) fn attention<'a>(scope: &Scope<'a>) -> Listing<'a> {
             (AGO, it.age_seconds.map_or("-".into(), age)),
             (DETAIL, it.detail.clone()),
         ];
+
         let tone = match it.severity {
             Severity::Alarm => Tone::Alarm,
             Severity::Warning => Tone::Warning,
@@ -35,6 +36,7 @@ pub(crate) fn attention<'a>(scope: &Scope<'a>) -> Listing<'a> {
         };
         Row::new((it.kind, lasting), Subject::Attention(it), tone, cells)
     }));
+
     let title = match all.len().saturating_sub(rows.len()) {
         _ if all.is_empty() => "Nothing needs attention.".to_owned(),
         0 => "NEEDS ATTENTION".to_owned(),
@@ -70,6 +72,7 @@ pub(crate) fn problems<'a>(scope: &Scope<'a>) -> Listing<'a> {
             "none for this filter"
         });
     }
+
     let rows = kept.map(|it| {
         let peer = it.peer.map(|it| it.to_string());
         let client = Vec::from_iter(it.client.iter().cloned().chain(peer));
@@ -90,6 +93,7 @@ pub(crate) fn problems<'a>(scope: &Scope<'a>) -> Listing<'a> {
             cells,
         )
     });
+
     let time = if scope.full.sources.is_empty() {
         ""
     } else {
@@ -121,6 +125,7 @@ pub(crate) fn oversized<'a>(scope: &Scope<'a>) -> Listing<'a> {
             address if address == client.name => address,
             address => format!("{name} {address}"),
         };
+
         let cells = [
             (WHO, name),
             (CLIENT, with_address),
@@ -138,6 +143,7 @@ pub(crate) fn oversized<'a>(scope: &Scope<'a>) -> Listing<'a> {
             .into_iter()
             .chain(scope.vhosts(&client.vhost))
             .chain(it.node.clone().map(|it| (NODE, it)));
+
         let sender = client.user.as_ref().unwrap_or(&client.name);
         let key = (
             sender,
@@ -153,10 +159,12 @@ pub(crate) fn oversized<'a>(scope: &Scope<'a>) -> Listing<'a> {
         };
         Row::new(key, Subject::Message(message), tone, cells)
     });
+
     let mut title = format!("OVER THE LIMIT, {}", scope.covered(Span::Hour));
     if scope.full.unlisted_oversized > 0 {
         title += &format!(", {} more not listed", count(scope.full.unlisted_oversized));
     }
+
     Listing {
         title,
         printed: vec![

@@ -103,6 +103,7 @@ pub(crate) fn busiest<'a>(scope: &Scope<'a>, slot: &SlotReport) -> Vec<Listing<'
     let (_, lists) = slot.way(scope.query.direction);
     let tables = [USER, CLIENT].into_iter().zip(scope.filter.busy(lists));
     let tables = tables.filter(|(heading, _)| scope.full.has_users || *heading == CLIENT);
+
     let listings = tables.map(|(heading, mut busy)| {
         busy.sort_by_key(|it| Reverse(measure.pick(it.bytes, it.messages)));
         let unknown = if heading == USER {
@@ -111,6 +112,7 @@ pub(crate) fn busiest<'a>(scope: &Scope<'a>, slot: &SlotReport) -> Vec<Listing<'
             lists.unattributed
         };
         let bound = bound(unknown.messages > 0);
+
         let rows = busy.iter().take(RANKED).map(|it| {
             let cells = [
                 (heading, it.name.clone()),
@@ -129,6 +131,7 @@ pub(crate) fn busiest<'a>(scope: &Scope<'a>, slot: &SlotReport) -> Vec<Listing<'
                 .chain(it.peer.map(|it| (FROM, it.to_string())));
             Row::new(&it.name, Subject::Cells, Tone::Plain, cells)
         });
+
         Listing {
             title: format!(
                 "BUSIEST {}S, {} ago",

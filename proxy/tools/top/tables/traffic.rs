@@ -240,6 +240,7 @@ pub(crate) fn addresses<'a>(scope: &Scope<'a>) -> Listing<'a> {
             cells,
         )
     });
+
     Listing {
         title: format!("ADDRESSES by largest message, {}", scope.covered_entirely()),
         printed: vec![LARGEST, LIMIT, OVER, VHOST, ADDRESS, USERS],

@@ -112,6 +112,7 @@ impl<'a> Comparison<'a> {
             if ceiling >= largest || afterwards.matches(new) == Match::None || !is_wanted(limit) {
                 continue;
             }
+
             let is_added = self.then.is_wider(new, messages);
             let twin = twin.and_then(|at| self.now.rules.get(at));
             let removed = removed.get_or_insert_with(|| {
@@ -122,6 +123,7 @@ impl<'a> Comparison<'a> {
                         .filter(|it| self.now.is_wider(it, messages)),
                 )
             });
+
             let others = self
                 .now
                 .rules
@@ -146,6 +148,7 @@ impl<'a> Comparison<'a> {
                         && self.may_hand_over(old, new, messages)
                         && today.winner_over(old, &self.now.rules).is_none()
                 });
+
             if let Some(old) = old
                 && afterwards.winner_over(new, &self.then.rules).is_none()
             {
@@ -161,6 +164,7 @@ impl<'a> Comparison<'a> {
                 }
             }
         }
+
         found
     }
 
@@ -187,6 +191,7 @@ impl<'a> Comparison<'a> {
                 },
             )
         };
+
         rules
             .map(|rule| reach(rule).unwrap_or(RuleReach::Unmatched))
             .collect()
@@ -218,6 +223,7 @@ impl<'a> Comparison<'a> {
         if after.is_apart(before) {
             return false;
         }
+
         // A client may have changed its group or its vhost, so these say nothing about what both match.
         let has_moved = self.now.has_further_clients(old, messages)
             || self.then.has_further_clients(new, messages);
@@ -228,6 +234,7 @@ impl<'a> Comparison<'a> {
         if shared.is_empty() && (have_addresses || has_moved) {
             shared.push(after.selectors().to_vec());
         }
+
         shared.into_iter().map(Extent::new).any(|both| {
             [(&self.now, &self.then, old), (&self.then, &self.now, new)]
                 .into_iter()

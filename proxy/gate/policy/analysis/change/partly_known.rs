@@ -145,6 +145,7 @@ impl<'a> Matcher<'a> {
                 .unwrap_or_else(|| rule.entry.extent.best.clone()),
             rule.entry.id,
         );
+
         let covering = list
             .iter()
             .filter(|it| it.entry.extent.best <= own.0 && self.matches(it) == Match::All);
@@ -158,6 +159,7 @@ impl<'a> Matcher<'a> {
                 it,
             )
         });
+
         ranked
             .filter(|(rank, _)| *rank < own)
             .min_by(|a, b| a.0.cmp(&b.0))

@@ -50,6 +50,7 @@ impl Question<'_> {
         let first = chosen.and_then(|id| precedence_for(id, rules.get(id.index())?));
         let is_default_chosen =
             chosen.is_some_and(|id| rules.get(id.index()).is_some_and(R::is_default));
+
         let (mut matching, mut others, mut defaults) = (Vec::new(), Vec::new(), Vec::new());
         for (id, rule) in with_ids(rules).filter(|&(id, _)| Some(id) != chosen) {
             if let Some(later) = precedence_for(id, rule) {
@@ -62,6 +63,7 @@ impl Question<'_> {
                 matching.push((rule, format!("matches, but the chosen rule {reason}")));
                 continue;
             }
+
             let mismatches = rule.selectors().iter().filter(|it| match it {
                 Selector::Address(pattern) => {
                     address_fit(pattern, self.address, self.syntax).is_none()
@@ -70,6 +72,7 @@ impl Question<'_> {
             });
             others.push((rule, self.describe(mismatches)));
         }
+
         matching.extend(others);
         matching.extend(defaults);
         matching
@@ -142,12 +145,14 @@ impl Policy {
             address,
             syntax,
         } = *question;
+
         let limits = known_as
             .iter()
             .fold(self.identify(&who, syntax), |limits, other| {
                 limits.or_known_as(other)
             });
         let chosen = limits.rule(direction, address.map(str::as_bytes).as_slice());
+
         let client = self.clients.know(self.reading(&who, syntax));
         let (rules, default) = spec.of(direction);
         let reasons = question.reasons(rules, chosen, &client).into_iter();
@@ -157,11 +162,13 @@ impl Policy {
             matching.push((default, DEFAULT.to_owned()));
             limit = winner.limit();
         }
+
         let raised = address.and_then(|it| limits.management(direction, chosen, it.as_bytes()));
         if let Some(least) = raised.and(self.options.management.as_ref()) {
             matching.insert(0, (limit, MANAGEMENT.to_owned()));
             limit = lasting(least);
         }
+
         Explanation {
             limit,
             others: matching,

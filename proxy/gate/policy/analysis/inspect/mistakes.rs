@@ -52,6 +52,7 @@ fn in_any(text: &str) -> Option<String> {
                 .skip(1)
                 .any(|word| word.starts_with(name))
         });
+
     Some(if text.starts_with(QUOTES) && text.ends_with(QUOTES) {
         format!(
             "the quotes are part of the name; write {}",
@@ -121,6 +122,7 @@ fn in_address(pattern: &AddressPattern, syntaxes: &[AddressSyntax]) -> Option<St
     let text = pattern.text();
     let is_mqtt = syntaxes == [AddressSyntax::Topic];
     let words = || text.split(['/', '.']);
+
     // AMQP names may contain these characters, as in `c++` and `a#b`.
     let is_meant_as_wildcard = |word: &str| word.ends_with(['#', '+']) && !word.ends_with("++");
     if !pattern.can_match_topics() && (is_mqtt || words().any(is_meant_as_wildcard)) {
@@ -130,6 +132,7 @@ fn in_address(pattern: &AddressPattern, syntaxes: &[AddressSyntax]) -> Option<St
              need whole words, and # the last level; write address:{glob}"
         ));
     }
+
     let is_placeholder =
         |word: &&str| matches!(*word, "%u" | "%c") || word.starts_with('{') && word.ends_with('}');
     if let Some(word) = words().find(is_placeholder) {
@@ -138,6 +141,7 @@ fn in_address(pattern: &AddressPattern, syntaxes: &[AddressSyntax]) -> Option<St
             text.replace(word, "+")
         ));
     }
+
     if let Some(rest) = text.strip_prefix("$queue/") {
         let shared = format!("a rule cannot match a shared subscription; write address:{rest}");
         return Some(match rest.split_once('/') {
@@ -164,12 +168,14 @@ fn in_address(pattern: &AddressPattern, syntaxes: &[AddressSyntax]) -> Option<St
             "a rule cannot match the prefix of a subscription; write address:{filter}"
         ));
     }
+
     if let Some(mistake) = in_spelling(pattern, syntaxes) {
         return Some(mistake);
     }
     if is_mqtt && pattern.is_amqp_only() {
         return Some("this is an AMQP address, but --protocol is mqtt; write the MQTT topic, such as address:sensors/#".to_owned());
     }
+
     let (_, name) = text
         .split_once("://")
         .filter(|_| syntaxes == [AddressSyntax::Name])?;
@@ -183,6 +189,7 @@ fn in_spelling(pattern: &AddressPattern, syntaxes: &[AddressSyntax]) -> Option<S
     let text = pattern.text();
     let has_mqtt = syntaxes.contains(&AddressSyntax::Topic);
     let has_amqp = syntaxes != [AddressSyntax::Topic];
+
     if let Some(key) = text.strip_prefix("/topic/").filter(|_| has_mqtt) {
         return match pattern.routed_topics() {
             Some(topics) if key.starts_with(['*', '#', '+']) || !has_amqp => Some(format!(
@@ -196,6 +203,7 @@ fn in_spelling(pattern: &AddressPattern, syntaxes: &[AddressSyntax]) -> Option<S
             _ => None,
         };
     }
+
     let exchange = text
         .strip_prefix("/exchanges/")
         .or(text.strip_prefix("/exchange/"));
@@ -207,6 +215,7 @@ fn in_spelling(pattern: &AddressPattern, syntaxes: &[AddressSyntax]) -> Option<S
             "this matches only messages without a routing key; write address:{name}/*"
         ));
     }
+
     let is_binding = pattern.is_bare_pattern() && text.split('.').any(|it| it == "*");
     if has_amqp && is_binding && !pattern.has_word_wildcards() && !text.starts_with('*') {
         let words = text.replace('*', "+");
@@ -215,6 +224,7 @@ fn in_spelling(pattern: &AddressPattern, syntaxes: &[AddressSyntax]) -> Option<S
              for the routing keys of any exchange, or address:/{text} for queues"
         ));
     }
+
     (text.contains('?') || text.contains(".>.")).then(|| {
         "? matches only itself, and so does > before the last word; write * for any characters"
             .to_owned()

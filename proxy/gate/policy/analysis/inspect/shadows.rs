@@ -164,6 +164,7 @@ pub(super) fn find_assuming<'a, R: AnyRule, V>(
     for group in set.clients().declared() {
         members.entry(&group.name).or_default().extend(&group.users);
     }
+
     let cost = syntaxes.iter().map(|&it| set.cost(it)).max().unwrap_or(0);
     let comparisons = MIN_COMPARISONS.max(COMPARISONS_PER_RULE * rules.len());
     let needed = SPARE_LOOKUPS + DEPTHS.len() * syntaxes.len() * rules.len();
@@ -174,6 +175,7 @@ pub(super) fn find_assuming<'a, R: AnyRule, V>(
         syntaxes,
         lookups: needed.min(comparisons / (1 + cost)),
     };
+
     with_ids(rules)
         .filter_map(|(id, rule)| {
             let why = search.shadow(id, rules)?;
@@ -214,6 +216,7 @@ impl<V> Search<'_, V> {
                 Selector::Address(_) => {}
             }
         }
+
         let pattern = address_of(rule.selectors());
         let members = rule
             .group()
@@ -225,6 +228,7 @@ impl<V> Search<'_, V> {
         let depths = DEPTHS.iter().take(if has_depth { DEPTHS.len() } else { 1 });
         let are_names = user.is_none_or(|it| it.wildcard().is_none())
             && vhost.is_none_or(|it| it.wildcard().is_none());
+
         let mut shadow = None;
         for user in users.chain(members.is_none().then_some(user)) {
             for &depth in depths.clone() {
@@ -254,6 +258,7 @@ impl<V> Search<'_, V> {
                             break (client, first);
                         }
                     };
+
                     if let Some(group) = rule.group().filter(|it| client.fit_in(it).is_none()) {
                         return are_names.then_some(Shadow::NotInGroup(group));
                     }
@@ -264,6 +269,7 @@ impl<V> Search<'_, V> {
                     if first == id {
                         return None;
                     }
+
                     let precedence_for =
                         |rule, id| precedence_for(rule, id, &client, Some(&address), syntax);
                     if shadow.is_none()
@@ -279,6 +285,7 @@ impl<V> Search<'_, V> {
                 }
             }
         }
+
         shadow
     }
 }
@@ -321,6 +328,7 @@ fn addresses(
                 false => text.replace('*', &any()),
             })
         });
+
         examples
             .chain(pattern.is_none().then(any))
             .map(move |it| (syntax, it))

@@ -40,6 +40,7 @@ impl Messages {
                 }
             }
         }
+
         // Even a group without a rule takes the MQTT clients of its vhost out of the vhost `/`.
         vhosts.extend(groups.iter().filter_map(|it| it.name.vhost()));
         let addresses = all_syntaxes().map(|syntax| {
@@ -50,6 +51,7 @@ impl Messages {
             }
             Some((syntax, examples))
         });
+
         let vhosts = example_vhosts(&vhosts)?;
         Some(Self {
             peers,

@@ -27,6 +27,7 @@ pub(super) fn in_order<'a>(
             .iter()
             .any(|it| Fit::of_selector(it) != Fit::NAME)
     };
+
     for (rules, _) in lists {
         let patterns = Vec::from_iter(all.iter().copied().filter(is_pattern).map(entry));
         for rule in rules.iter().filter(|it| known.insert(it.selectors())) {
@@ -41,10 +42,12 @@ pub(super) fn in_order<'a>(
                     && own.extent.best == other.extent.best
                     && (other.extent.covers(&own.extent, members) || is_larger())
             });
+
             let at = passed.and_then(|passed| all.iter().position(|it| *it == passed.rule));
             all.insert(at.unwrap_or(all.len()), rule);
         }
     }
+
     all
 }
 

@@ -96,6 +96,7 @@ fn compare(
 ) -> Vec<Difference> {
     let lists = Vec::from_iter(lists.iter().copied().map(Compiled::new));
     let merged = Compiled::new(merged);
+
     let (mut found, mut known) = (Vec::new(), HashSet::new());
     for (syntax, who, addresses) in messages.by_client() {
         let lists = Vec::from_iter(lists.iter().map(|it| it.for_client(&who, syntax)));
@@ -112,6 +113,7 @@ fn compare(
                 Ordering::Equal => continue,
                 Ordering::Greater => Effect::Permits,
             };
+
             let rule = merged.rule_id(address);
             let united = rule.and_then(|id| union.get(id.index()));
             if united.is_some_and(|it| is_own_name(it, &lists, address)) {
@@ -128,6 +130,7 @@ fn compare(
             }
         }
     }
+
     found
 }
 

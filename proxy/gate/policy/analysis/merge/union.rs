@@ -170,6 +170,7 @@ impl<'a, 'm> Union<'a, 'm> {
         let least = raised_for.map_or(0, |rival| rival.limit().ceiling());
         let mut ceiling = lists.permitted(&own.extent, self.members).max(least);
         let is_undisputed = stances.iter().all(|it| it.is_undisturbed);
+
         // The larger rivals come first, because each may raise the size with which the others are compared.
         for rival in lists.by_size.iter().take_while(|_| !is_undisputed) {
             let theirs = rival.entry.ceiling();
@@ -182,6 +183,7 @@ impl<'a, 'm> Union<'a, 'm> {
             if theirs == ceiling || is_moot || !rival.is_overtaken(own, stance) {
                 continue;
             }
+
             for selectors in rival.overtaken_parts(own, self.members) {
                 let part = Extent::new(selectors);
                 if theirs > ceiling {
@@ -194,6 +196,7 @@ impl<'a, 'm> Union<'a, 'm> {
                 }
             }
         }
+
         let size = if ceiling == u64::MAX { 0 } else { ceiling };
         UnitedRule {
             rule: Rule::with_selectors(size, "", own.extent.selectors()),
@@ -241,6 +244,7 @@ impl<'a, 'm> Union<'a, 'm> {
         if precedence.is_gt() || self.room == 0 {
             return false;
         }
+
         self.room -= 1;
         let order = if precedence.is_eq() {
             Order {
@@ -253,6 +257,7 @@ impl<'a, 'm> Union<'a, 'm> {
                 depth: Reverse(0),
             }
         };
+
         self.add(Candidate {
             extent: part,
             order,

@@ -49,11 +49,13 @@ impl Address {
                 keys.extend(key_of(text).map(|key| with_slashes(&key) + "/"));
             }
         }
+
         let ends = |mut texts: Vec<String>| {
             texts.sort();
             texts.dedup();
             Vec::from_iter(texts.iter().map(|text| Ends::of(text)))
         };
+
         let (paths, routed) = paths(pattern);
         let levels = match &paths[..] {
             [path]
@@ -64,6 +66,7 @@ impl Address {
             }
             _ => Vec::new(),
         };
+
         Self {
             levels,
             paths,
@@ -103,6 +106,7 @@ impl Address {
         if self.paths.is_empty() || other.paths.is_empty() {
             return None;
         }
+
         let mut found = Vec::new();
         for (own, theirs) in pairs(&self.paths, &other.paths) {
             found.extend(own.shared(theirs)?);
@@ -115,6 +119,7 @@ impl Address {
                 found.extend(routed.shared(path)?.into_iter().filter(is_topic));
             }
         }
+
         let mut widest = Vec::<(String, Self)>::new();
         for path in found {
             let text = path.written()?;
@@ -124,6 +129,7 @@ impl Address {
                 widest.push((text, new));
             }
         }
+
         Some(widest.into_iter().map(|(text, _)| text).collect())
     }
 

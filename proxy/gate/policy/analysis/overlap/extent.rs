@@ -101,6 +101,7 @@ impl<'a> Extent<'a> {
             member: None,
             reading: loosest_reading(&self.selectors),
         };
+
         let user = narrow.selectors.iter().find_map(|selector| match selector {
             Selector::User(user) if user.wildcard().is_none() => Some(user.text()),
             _ => None,
@@ -110,6 +111,7 @@ impl<'a> Extent<'a> {
             worst.member = entries.map(|it| Fit::of(it.wildcard())).max();
             best.member = worst.member;
         }
+
         // A bare name is less specific for the routing keys of its exchange than for its queue and its topic.
         let is_bare = address_of(&self.selectors).is_some_and(|it| !it.text().contains('/'));
         let is_for_keys = |address: &Address| {
@@ -121,6 +123,7 @@ impl<'a> Extent<'a> {
             Some(address) if address.is_for_no_exchange() => worst.reading = None,
             _ => {}
         }
+
         (best, worst)
     }
 
@@ -174,6 +177,7 @@ impl<'a> Extent<'a> {
         if self.is_apart(other) {
             return Vec::new();
         }
+
         let mut all = vec![Vec::new()];
         for own in self.selectors.iter() {
             let choices = match other.like(own) {
@@ -186,15 +190,18 @@ impl<'a> Extent<'a> {
             }
             all = each_with(&all, &choices);
         }
+
         if !members.may_agree(&self.selectors, &other.selectors)
             || !members.may_agree(&other.selectors, &self.selectors)
         {
             return Vec::new();
         }
+
         // A rule has only one group, so what two groups share is named by its users and its vhost.
         if let Some(users) = members.of_both(&self.selectors, &other.selectors) {
             all = each_with(&all, &users);
         }
+
         let has_vhost = |it: &Self| {
             it.selectors
                 .iter()
@@ -209,6 +216,7 @@ impl<'a> Extent<'a> {
         {
             all = each_with(&all, &[Selector::Vhost(vhost.clone())]);
         }
+
         for selectors in &mut all {
             let missing = other.selectors.iter().filter(|it| self.like(it).is_none());
             selectors.extend(missing.cloned());
@@ -231,6 +239,7 @@ impl<'a> Extent<'a> {
     /// What two different selectors of one kind share; `None` if no selectors can name that.
     fn narrowed(&self, other: &Self, own: &Selector, theirs: &Selector) -> Option<Vec<Selector>> {
         use Selector::{Address, Client, Peer, User, Vhost};
+
         match (own, theirs) {
             (Peer(a), Peer(b)) if a.contains(b) => Some(vec![theirs.clone()]),
             (Peer(a), Peer(b)) => Some(Vec::from_iter(b.contains(a).then(|| own.clone()))),

@@ -67,6 +67,7 @@ impl<'a> RulesInForce<'a> {
             1..=MAX_KEEPERS => {}
             _ => return None,
         }
+
         // No keeper has a higher rank than the new rule, so none can outrank a rule with a higher one.
         let rank = |selectors: &[Selector]| selectors.first().map_or(0, Selector::rank);
         let related = entries()
@@ -76,6 +77,7 @@ impl<'a> RulesInForce<'a> {
             entries: related.take(MAX_RELATED + 1).collect(),
             members: &self.members,
         };
+
         let keepers = search.keepers(&new)?;
         let is_harmless = |keeper: &KeeperRule| !self.changes_vhosts(keeper, selectors);
         (search.entries.len() <= MAX_RELATED && keepers.iter().all(is_harmless)).then_some(keepers)
@@ -168,6 +170,7 @@ impl<'a> Search<'a> {
                 if !rival.extent.covers(&part, self.members) || part.worst > added.best {
                     return None;
                 }
+
                 let first = cover(&self.entries, &part, self.members)?;
                 let is_known = keepers
                     .iter()
@@ -181,6 +184,7 @@ impl<'a> Search<'a> {
                 }
             }
         }
+
         Some(())
     }
 }

@@ -42,6 +42,7 @@ pub(super) fn paths(pattern: &AddressPattern) -> (Vec<Path>, Option<Path>) {
         kind: AddressKind::Amqp,
     };
     let routed = |key: &str| Some(path(AddressKind::Amqp, &format!("{MQTT_EXCHANGE}{key}")));
+
     let is_name = pattern.wildcard().is_none();
     if written.contains("://") || !pattern.can_match_topics() {
         return (Vec::new(), None);
@@ -53,6 +54,7 @@ pub(super) fn paths(pattern: &AddressPattern) -> (Vec<Path>, Option<Path>) {
     if written == "#" || written == "*" {
         return (vec![path(AddressKind::Both, &written)], None);
     }
+
     if !written.contains('/') {
         let topics = path(AddressKind::Topics, &with_slashes(&written));
         let queues = path(AddressKind::Amqp, &canonical);
@@ -66,12 +68,14 @@ pub(super) fn paths(pattern: &AddressPattern) -> (Vec<Path>, Option<Path>) {
         };
         return (all, routed(&written));
     }
+
     if let Some(key) = canonical.strip_prefix(MQTT_EXCHANGE) {
         // `/topic/KEY` is also an ordinary topic filter.
         let is_plain = !written.starts_with("/topic/");
         let topics = is_plain.then(|| path(AddressKind::Topics, &with_slashes(key)));
         return (Vec::from_iter(topics), routed(key));
     }
+
     let only = match canonical.strip_suffix('/') {
         _ if written == canonical => path(AddressKind::Both, &canonical),
         // `/exchanges/shop` stands for all keys of that exchange.

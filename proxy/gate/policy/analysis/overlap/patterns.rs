@@ -83,6 +83,7 @@ pub(super) fn shared_globs(one: &str, other: &str) -> Shared {
             return Some(Vec::new());
         }
     }
+
     let [one, other] = [one, other].map(|it| Vec::from_iter(it.chars()));
     // The result for each pair of suffixes follows from those for shorter ones. Both rows are indexed by the
     // length of the suffix of `other`; `below` is for the suffix of `one` that is one character shorter.
@@ -97,6 +98,7 @@ pub(super) fn shared_globs(one: &str, other: &str) -> Shared {
                 true => rest.clone(),
                 false => format!("{first}{rest}"),
             };
+
             // A star either ends here, or takes the next character of the other glob.
             let found: Vec<_> = match (own, theirs) {
                 (None, None) => vec![String::new()],
@@ -125,6 +127,7 @@ pub(super) fn shared_globs(one: &str, other: &str) -> Shared {
         }
         below = row;
     }
+
     below.pop()
 }
 

@@ -117,6 +117,7 @@ impl Confirms {
         let Some(at) = at else {
             return (Vec::new(), ack);
         };
+
         let stretch = *self.earlier.get(at).unwrap_or(&self.latest);
         let delivery_tag = tag.saturating_add(stretch.offset);
         let is_past_nack = unanswered.is_some_and(|nacked| nacked < delivery_tag);
@@ -124,6 +125,7 @@ impl Confirms {
             true => self.split(tag, unanswered),
             false => Vec::new(),
         };
+
         self.unconfirmed
             .finish(if ack.multiple { 0 } else { tag }..=tag);
         if at < self.earlier.len() && self.unconfirmed_of(&stretch).next().is_none() {
@@ -132,6 +134,7 @@ impl Confirms {
         if ack.multiple {
             self.earlier.drain(..at);
         }
+
         let multiple = ack.multiple && !is_past_nack;
         (
             earlier,

@@ -200,6 +200,7 @@ impl Connection {
                 len => Step::Withhold(len as u64),
             };
         }
+
         let ceiling = self.guard.max_control_size();
         let header = match frame_header(input) {
             Ok(Parsed::Value(header)) => header,
@@ -211,6 +212,7 @@ impl Connection {
                 return Step::End(ending);
             }
         };
+
         if !header.is_empty() {
             match performative(&header, input, ceiling) {
                 Ok(Parsed::Value(body)) if body.descriptor == Descriptor::Close => {
@@ -233,6 +235,7 @@ impl Connection {
                 Ok(Parsed::Value(_)) | Err(_) => {}
             }
         }
+
         Step::Withhold(header.frame_len() as u64)
     }
 

@@ -23,6 +23,7 @@ impl Connection {
         let Some(first) = whole_delivery(input) else {
             return 0;
         };
+
         // Before the broker accepts the client, the client's bytes are counted.
         let is_open = [Side::Client, Side::Broker].map(|side| self.sides.of(side).layer);
         // Pre-settled deliveries, and all deliveries with `--on-oversize close`, have to be remembered.
@@ -33,6 +34,7 @@ impl Connection {
         {
             return 0;
         }
+
         // Settled deliveries that are many enough to matter soon begin a run.
         if from == Side::Broker {
             match first.is_settled(input) {
@@ -40,6 +42,7 @@ impl Connection {
                 false => self.guard.deliveries.add_jobs(),
             }
         }
+
         let ceiling = self.sides.of(from.other()).frame_ceiling();
         match self.session_of(from, first.channel) {
             Some(at) => self.sessions[at].pass_whole(from, first, input, ceiling, meter),
@@ -67,6 +70,7 @@ impl Connection {
             Layer::Opaque | Layer::Closed => return Ok(input.len()),
             Layer::Sasl | Layer::Open | Layer::Opened => {}
         }
+
         let header = arrived(frame_header(input)?)?;
         let len = header.frame_len();
         let agreed = self.sides.of(from.other()).frame_ceiling();
@@ -74,6 +78,7 @@ impl Connection {
             let what = Fault::FrameTooLong { len, agreed };
             return Err(Halt::Malformed(Malformed { at: 0, what }));
         }
+
         self.guard.admit(from, len)?;
         let passing = match (self.sides.of(from).layer, header.frame_type) {
             (Layer::Sasl, FrameType::Sasl) => self.sasl_frame(from, &header, input, recorder)?,
@@ -97,10 +102,12 @@ impl Connection {
         if header.is_empty() {
             return Ok(len);
         }
+
         let opened = self.sides.of(from).layer == Layer::Opened;
         if opened && let Some(transfer) = common_transfer(header, input) {
             return self.transfer(from, header, &transfer, input, recorder);
         }
+
         let ceiling = self.guard.max_control_size();
         let body = match performative(header, input, ceiling) {
             Err(fault) if fault.what == Fault::OverCeiling => {
@@ -113,12 +120,14 @@ impl Connection {
             }
             body => arrived(body?)?,
         };
+
         if opened != (body.descriptor != Descriptor::Open) && body.descriptor != Descriptor::Close {
             return Err(unexpected(header));
         }
         if body.descriptor == Descriptor::Transfer {
             return self.transfer(from, header, &body.transfer()?, input, recorder);
         }
+
         self.guard.control(from, len, ceiling, recorder)?;
         if from == Side::Broker {
             self.note_other_addresses(&body);
@@ -134,6 +143,7 @@ impl Connection {
                 }
             }
         }
+
         let broker = self.sides.broker.layer;
         match (body.descriptor, self.session_of(from, header.channel)) {
             (Descriptor::Open, _) => self.open(from, &body)?,
@@ -193,6 +203,7 @@ impl Connection {
                 if self.shared.waits_for_outcomes(from, outcomes, broker) {
                     return Err(Halt::Wait);
                 }
+
                 self.sides.of_mut(from).layer = Layer::Closed;
                 self.sides.of_mut(from.other()).close = super::Close::Sent;
                 if from == Side::Broker {
@@ -212,6 +223,7 @@ impl Connection {
             (Descriptor::Unknown, _) => return self.shared.unknown(from, header, &self.guard),
             _ => {}
         }
+
         Ok(len)
     }
 
@@ -244,6 +256,7 @@ impl Connection {
         let Some(at) = self.session_of(from, header.channel) else {
             return self.shared.unknown(from, header, &self.guard);
         };
+
         // A dropped delivery would leave a gap in the delivery-ids, so it waits for the close instead. But the
         // flow that lets the client's message continue may be behind it, and that message matters more.
         if self.shared.job_supply == JobSupply::Withheld
@@ -259,6 +272,7 @@ impl Connection {
             self.sides.of_mut(from).waits_on = Some(at);
             return Err(Halt::Wait);
         }
+
         self.with_session(at, |session, cx| session.transfer(incoming, cx, recorder))
     }
 
@@ -286,6 +300,7 @@ impl Connection {
             // Up to here nothing was changed, so an unreadable handshake could be forwarded unread.
             self.shared.unsettles |= self.guard.begin_rewriting();
         }
+
         let channel = body.header.channel;
         if let Some(at) = self.session_of(from, channel) {
             if !self.sessions[at].is_ended(from.other()) {
@@ -294,6 +309,7 @@ impl Connection {
             // The other side has ended that session. RabbitMQ 3 does not answer this end.
             self.end_session(from, channel, recorder);
         }
+
         let theirs = |channel| self.session_of(from.other(), channel);
         let at = match begin.remote_channel.map(theirs) {
             Some(at) => at.ok_or_else(|| unexpected(&body.header))?,
@@ -304,6 +320,7 @@ impl Connection {
             // Another session is the answer to that one.
             return Err(unexpected(&body.header));
         }
+
         self.sides.of_mut(from).channels.insert(channel, at);
         self.with_session(at, |session, cx| session.begin(from, channel, &begin, cx));
         Ok(())

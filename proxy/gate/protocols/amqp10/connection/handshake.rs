@@ -39,6 +39,7 @@ impl Connection {
         let fault = |at, what| Halt::Malformed(Malformed { at, what });
         let header =
             arrived(protocol_header(input))?.ok_or(fault(0, Fault::UnexpectedPerformative))?;
+
         self.sides.of_mut(from).layer = match header.protocol() {
             Protocol::Amqp10 => {
                 if from == Side::Client {
@@ -54,6 +55,7 @@ impl Connection {
             }
             _ => return Err(fault(4, Fault::UnknownChoice)),
         };
+
         self.guard.admitted(from, ProtocolHeader::LEN, recorder);
         Ok(ProtocolHeader::LEN)
     }
@@ -71,6 +73,7 @@ impl Connection {
         if len > ceiling && self.forward_unread() {
             return Err(Halt::Over);
         }
+
         let body = arrived(performative(header, input, ceiling)?)?;
         match (from, body.descriptor) {
             (Side::Client, Descriptor::SaslInit) => self.sasl_init(&body)?,
@@ -96,6 +99,7 @@ impl Connection {
             (Side::Broker, Descriptor::SaslChallenge | Descriptor::Unknown) => {}
             _ => return Err(unexpected(header)),
         }
+
         Ok(len)
     }
 
@@ -121,6 +125,7 @@ impl Connection {
     pub(super) fn write_not_authorized(&mut self, why: LoginRefusal) {
         let layers = (self.sides.client.layer, self.sides.broker.layer);
         let out = &mut self.sides.client.stream.to_send;
+
         match layers {
             (Layer::Sasl, broker @ (Layer::Header | Layer::Sasl)) => {
                 if broker == Layer::Header {
@@ -177,6 +182,7 @@ impl Connection {
         peer.stream
             .keep_alive
             .set_period(open.idle_time_out.unwrap_or(0), 3);
+
         if from == Side::Client {
             if let Some(hostname) = open.hostname.filter(|name| !name.is_empty()) {
                 let vhost = hostname.strip_prefix("vhost:");
@@ -197,6 +203,7 @@ impl Connection {
             }
             self.guard.accept();
         }
+
         self.apply_limits();
         Ok(())
     }

@@ -50,6 +50,7 @@ impl LinkLimit {
         let Some(limits) = guard.limits().filter(|_| !is_unlimited) else {
             return Ok((None, Announced::default()));
         };
+
         let head = head(incoming, ceiling, frames)?;
         let direction = incoming.from.direction();
         let arrived = |field| match field {
@@ -58,6 +59,7 @@ impl LinkLimit {
         };
         let to =
             || arrived(message_to(&head.payload, head.len, ceiling)).map(Option::unwrap_or_default);
+
         let limit = match self {
             Self::One(limit) => limit,
             Self::BySubject(link)
@@ -90,6 +92,7 @@ impl LinkLimit {
                 limits.apply(direction, replace(address, &[to()?]))
             }
         };
+
         Ok((Some(limit.clone()), head.size))
     }
 

@@ -35,6 +35,7 @@ impl Link {
             // The observer asks for all messages, also for empty ones.
             return (0, 0);
         }
+
         let (mut rest, mut frames, carries_jobs) = (input, 0, self.carries_jobs());
         let mut next = Some(first);
         while let Some(delivery) = next
@@ -56,6 +57,7 @@ impl Link {
             frames += 1;
             next = whole_delivery(rest);
         }
+
         self.credit.begin(frames);
         (input.len() - rest.len(), frames)
     }

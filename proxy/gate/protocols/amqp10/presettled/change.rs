@@ -86,6 +86,7 @@ pub(in super::super) fn change(
     let Some(how) = candidate(incoming.from, link, incoming.transfer) else {
         return Ok(None);
     };
+
     let (payload, payload_len) = (incoming.payload(), incoming.payload_len());
     // Bytes beyond the ceiling are ignored, so that the result does not depend on how the stream was
     // cut.
@@ -97,6 +98,7 @@ pub(in super::super) fn change(
         }
         _ => return Ok(None),
     };
+
     let mark = found.value(KEY);
     let is_marked = matches!(mark, Some([0x41] | [0x56, 0x01]));
     let edit = match how {
@@ -109,6 +111,7 @@ pub(in super::super) fn change(
         },
         _ => return Ok(None),
     };
+
     let growth = edit.as_ref().map_or(0, Edit::growth);
     if !incoming.is_last() && payload_len.checked_add_signed(growth) == Some(0) {
         // An empty frame is never sent, because some receivers take it for the last one.
@@ -119,6 +122,7 @@ pub(in super::super) fn change(
     if growth > 0 && link.max_message_size().is_some_and(|most| grown > most) {
         return Ok(None);
     }
+
     Ok(Some(Box::new(Rewrite {
         how,
         second: delivery.is_second(),

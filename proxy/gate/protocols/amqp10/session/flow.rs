@@ -30,6 +30,7 @@ impl Session {
         let receives = &mut self.deliveries.of_mut(from.other()).window;
         let window_before = hides_link.then(|| receives.left());
         receives.set_incoming(flow.next_incoming_id, flow.incoming_window);
+
         if hides_link {
             let keeps_window = window_before == Some(receives.left());
             if from == Side::Broker {
@@ -40,6 +41,7 @@ impl Session {
                 return Err(Halt::drop(body.header.frame_len()));
             }
         }
+
         let mut changes: Vec<(usize, Scalar)> = Vec::new();
         // First the window for frames to this side, then the ids of the frames from it.
         if let Some((expected, window)) = self.deliveries.of(from.other()).window.advertised() {
@@ -55,6 +57,7 @@ impl Session {
             let next = uint(flow.next_outgoing_id.wrapping_sub(behind));
             changes.push((Flow::NEXT_OUTGOING_ID, next));
         }
+
         if let Some(handle) = flow.handle {
             match self.key(from, handle) {
                 Some(key) if !hides_link && self.links[key].drops_for().is_none() => {
@@ -68,6 +71,7 @@ impl Session {
                 _ => changes.extend((Flow::HANDLE..=Flow::DRAIN).map(|field| (field, null()))),
             }
         }
+
         let values = changes.iter().map(|(at, value)| (*at, Some(&**value)));
         match (!changes.is_empty()).then(|| patched(body, 0, values)) {
             Some(Some(head)) => Err(Halt::replace(body.header.frame_len(), head, 0)),
@@ -140,6 +144,7 @@ impl Session {
             Role::Sender => (from, Origin::Sender),
             Role::Receiver => (from.other(), Origin::Receiver),
         };
+
         if (from, origin) == (Side::Broker, Origin::Receiver) {
             if cx.shared.unsettles {
                 let outcome = disposition.state.and_then(outcome);
@@ -155,6 +160,7 @@ impl Session {
         if sender == Side::Broker {
             self.finish_jobs(from, &disposition);
         }
+
         let Some(translator) = &mut self.deliveries.of_mut(sender).translator else {
             return Ok(len);
         };
@@ -164,6 +170,7 @@ impl Session {
         if !differs || runs == [(first, last)] {
             return Ok(len);
         }
+
         let frames = runs.into_iter().map(|(first, last)| {
             let (first, last) = (uint(first), uint(last));
             let changes = [

@@ -24,6 +24,7 @@ impl Session {
         if self.key(from, handle).is_some() {
             return Err(unexpected(&body.header));
         }
+
         let known = self
             .links
             .iter()
@@ -31,6 +32,7 @@ impl Session {
         let Some(key) = known.or_else(|| self.links.insert(Link::new(from, &attach))) else {
             return Err(cx.too_many(Ceiling::new("links", MAX_LINKS)));
         };
+
         self.retired.of_mut(from).remove(&handle);
         self.handles.of_mut(from).insert(handle, key);
         let link = &mut self.links[key];
@@ -40,6 +42,7 @@ impl Session {
             self.send(from.other(), OwnFrame::Detach(handle, cause), cx);
             return Ok(len);
         }
+
         let mode = link
             .shown_mode(from, &attach)
             .filter(|_| cx.shared.unsettles);
@@ -49,6 +52,7 @@ impl Session {
             size = limits.and_then(|limits| link.advertised_size(limits));
             cx.shared.advertised = link.max_message_size().or(cx.shared.advertised);
         }
+
         let encoded_size = size.map(encode::ulong);
         let mode = mode.map(|mode| encode::ubyte(mode as u8));
         let changes = [
@@ -91,6 +95,7 @@ impl Session {
         if link.sender() == from && cx.waits_for_outcomes(from, link.awaited_outcomes()) {
             return Err(Halt::Wait);
         }
+
         self.handles.of_mut(from).remove(&detach.handle);
         self.jobs.finish_all_of(key);
         let unfinished = link.detach(from, &detach).map(|delivery| delivery.id());
@@ -106,6 +111,7 @@ impl Session {
                 None => {}
             }
         }
+
         let Some(cause) = cause else {
             return Ok(len);
         };
@@ -121,6 +127,7 @@ impl Session {
             };
             retired.insert(detach.handle, link);
         }
+
         // This side answers sizegate's detach, so the other side is not sent it.
         Err(Halt::drop(len))
     }

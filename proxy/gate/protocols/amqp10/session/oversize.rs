@@ -39,6 +39,7 @@ impl Session {
         {
             cx.shared.reports.returns_job(link);
         }
+
         if incoming.is_last() {
             let precision = match delivery.is_aborted() {
                 true => Precision::LowerBound,
@@ -48,6 +49,7 @@ impl Session {
                 .reports
                 .finish(link, precision, cx.guard, recorder);
         }
+
         let drop = || {
             let then = incoming.is_last().then_some(FollowUp::Answer(link));
             Some(Halt::withhold(incoming.len(), then))
@@ -56,6 +58,7 @@ impl Session {
         if delivery.is_refused() && delivery.txn_id().is_none() {
             return drop();
         }
+
         let cause = delivery.cause(incoming.transfer)?;
         if let (Some(Escalation::RollBack), Some(txn_id)) = (escalation, delivery.txn_id()) {
             cx.shared.transactions.add(txn_id, &cause);
@@ -83,6 +86,7 @@ impl Session {
             }
             self.cut(key, cx);
         }
+
         drop()
     }
 

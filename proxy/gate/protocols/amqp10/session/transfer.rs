@@ -36,6 +36,7 @@ impl Session {
         if !deliveries.window.is_even() || deliveries.translator.is_some() {
             return 0;
         }
+
         let Some(&key) = self.handles.of(from).get(&first.handle) else {
             return 0;
         };
@@ -43,6 +44,7 @@ impl Session {
         if !link.carries(from) {
             return 0;
         }
+
         let add_job = |id| self.jobs.add(self.jobs.number_of(id), key);
         let (run, frames) = link.pass_whole(first, input, ceiling, add_job, meter);
         deliveries.window.pass(frames);
@@ -94,6 +96,7 @@ impl Session {
         let Some(key) = self.link_of(incoming) else {
             return self.stray(incoming, cx, recorder);
         };
+
         // This frame may be the first after an aborted delivery. That one is ended first, and the answer to its refusal
         // may detach the link.
         if self.links[key].is_next(incoming.transfer) {
@@ -102,6 +105,7 @@ impl Session {
                 return self.stray(incoming, cx, recorder);
             }
         }
+
         // Judging may need more bytes, and the frame is then read again. After this step it is counted, so each later one
         // must end in a decision.
         let refusal = match self.links[key].is_control() {
@@ -112,6 +116,7 @@ impl Session {
             Some(halt) => Err(halt),
             None => self.forward(key, incoming, cx, recorder),
         };
+
         // A flow states the counts, so it is written only after they include this frame.
         if cx.shared.unsettles {
             self.send_credit_if_due(key, cx);
@@ -161,12 +166,14 @@ impl Session {
             cx.guard.max_control_size(),
         );
         cx.guard.check_control(from, size, ceiling)?;
+
         let is_whole = before.is_none() && incoming.is_last() && incoming.len() <= ceiling;
         let request = match from {
             Side::Broker => Request::Forward,
             Side::Client if is_whole => cx.shared.transactions.judge(incoming)?,
             Side::Client => cx.shared.transactions.judge_unread(),
         };
+
         let delivery = self.receive(key, incoming, cx)?;
         if incoming.is_last() {
             observe_control(from, size, ceiling, recorder);
@@ -213,6 +220,7 @@ impl Session {
             if cx.shared.unsettles && !deliveries.unsettled.is_full() {
                 delivery.set_change(change(incoming, link, &delivery, guard.max_control_size())?);
             }
+
             if !deliveries.translator.as_mut().is_none_or(|it| it.begin(id)) {
                 return Err(unexpected(incoming.header));
             }
@@ -222,6 +230,7 @@ impl Session {
             }
             link.begin(delivery);
         }
+
         deliveries.window.receive();
         let delivery = link.delivery();
         delivery.count(incoming.transfer, incoming.payload_len());
@@ -249,6 +258,7 @@ impl Session {
         let (id, is_aborted, known_id) =
             (delivery.id(), delivery.is_aborted(), delivery.received_id());
         let rewrite = delivery.next_rewrite();
+
         // A delivery gets its id at its first forwarded frame, so that a refused one leaves no gap for the receiver.
         let Some(received_id) = known_id.or_else(|| deliveries.number(id, key, rewrite.is_some()))
         else {
@@ -260,6 +270,7 @@ impl Session {
             self.jobs.add(self.jobs.number_of(received_id), key);
         }
         deliveries.window.forward();
+
         // Without a translator both sides have the same ids, and the frame passes unchanged.
         let Some(translator) = &mut deliveries.translator else {
             if incoming.is_last() {
@@ -267,6 +278,7 @@ impl Session {
             }
             return Ok(len);
         };
+
         // The last frame takes the delivery from its link, so all that is needed of it is read before that.
         let acceptance = delivery.acceptance().filter(|_| incoming.is_last());
         // No disposition will name such a delivery.
@@ -276,6 +288,7 @@ impl Session {
         if incoming.is_last() {
             link.end_forwarded(incoming, cx, recorder);
         }
+
         let is_first = known_id.is_none();
         let wanted = Wanted {
             id: received_id,
@@ -284,6 +297,7 @@ impl Session {
             ceiling: cx.frame_ceiling(from.other()),
         };
         let front = front(incoming, wanted);
+
         if let Some(rewrite) = rewrite.filter(|it| is_first && it.how == How::Unsettled) {
             deliveries.unsettled.add(received_id, key, &rewrite);
         }
@@ -295,6 +309,7 @@ impl Session {
         if is_aborted {
             self.forget_unsettled(from, received_id, cx);
         }
+
         let Some((mut first, second)) = front else {
             return Ok(len);
         };

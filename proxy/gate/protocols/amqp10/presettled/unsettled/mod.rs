@@ -130,6 +130,7 @@ impl Unsettled {
         if self.runs.is_empty() || !settled && outcome.is_none() {
             return settlements;
         }
+
         let (first, last) = ascending(run);
         let (first, last) = (near(self.latest, first), near(self.latest, last));
         for (from, mut run) in self.take(first, last) {
@@ -139,6 +140,7 @@ impl Unsettled {
                 self.put(from, run);
                 continue;
             }
+
             if !settled {
                 match settlements.to_settle.last_mut() {
                     Some((_, end)) if end.wrapping_add(1) == from as u32 => *end = run.last as u32,
@@ -148,6 +150,7 @@ impl Unsettled {
             let outcome = outcome.or(run.outcome).unwrap_or(PresettledOutcome::Lost);
             settlements.add(&run, outcome, run.last - from + 1);
         }
+
         settlements
     }
 
@@ -156,10 +159,12 @@ impl Unsettled {
         if first > last {
             return Vec::new();
         }
+
         let before = self.runs.range(..first).next_back();
         let before = before.filter(|(_, run)| run.last >= first);
         let from = before.map_or(first, |(&from, _)| from);
         let touched = Vec::from_iter(self.runs.range(from..=last).map(|(&from, _)| from));
+
         let mut taken = Vec::with_capacity(touched.len());
         for from in touched {
             let run = self.runs.remove(&from).expect("a run that was found");
@@ -175,6 +180,7 @@ impl Unsettled {
             self.deliveries -= end - begin + 1;
             taken.push((begin, UnsettledRun { last: end, ..run }));
         }
+
         debug_assert!(self.runs.len() as u64 <= self.deliveries);
         taken
     }
