@@ -93,11 +93,7 @@ pub(crate) static DEFINITIONS: LazyLock<Vec<Definition>> = LazyLock::new(|| {
         let flag = Flag::of(info, topic);
         Definition { flag, scope }
     }));
-    let is_declared = |it: &&Definition| it.flag.name != HELP;
-    let topics = Vec::from_iter(all.iter().filter(is_declared).map(|it| it.flag.topic));
-    // The gate's flags are declared last, and join their sections here.
-    let section = |it: &Definition| topics.iter().position(|topic| *topic == it.flag.topic);
-    all.sort_by_key(|it| (it.flag.name == HELP, section(it)));
+    all.sort_by_key(|it| it.flag.name == HELP);
     all
 });
 

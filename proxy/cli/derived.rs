@@ -47,15 +47,14 @@ macro_rules! declare_flags {
 }
 pub(super) use declare_flags;
 
-macro_rules! define_for_gates {
-    ($([$($section:tt)*] $($(#[$attribute:meta])+ $field:ident: $kind:ty,)+)+) => {
-        /// The values of the flags that `gate/flags.rs` declares.
-        pub(crate) fn for_gates(&self) -> GateFlags { GateFlags { $($($field: self.$field.clone(),)+)+ } }
-    };
-}
-
 impl Flags {
-    gate::with_gate_flags!(define_for_gates);
+    /// The values that reach gates unchanged.
+    pub(crate) fn for_gates(&self) -> GateFlags {
+        GateFlags {
+            local_user: self.local_user.clone(),
+            amqp_size: self.amqp_size,
+        }
+    }
 
     /// The defaults with one flag, or a description of what is wrong with its value.
     pub(super) fn parse_alone(typed: &TypedFlag) -> Result<Self, String> {

@@ -1,4 +1,4 @@
-//! The flags of the proxy, in the sections and in the order of the help. Those of `gate/flags.rs` follow in their sections.
+//! The flags of the proxy, in the sections and in the order of the help.
 //!
 //! The comment of a flag is its text in the help, the man page and the completions. It ends with the default, as a user
 //! would type it. A `Vec` is repeatable, and an `arg_name` that begins with `[ADDR:PORT=]` can be given for one listener.
@@ -26,9 +26,7 @@ use super::{
 };
 use crate::telemetry::LogFormat;
 
-gate::with_gate_flags! {
-    declare_flags
-
+declare_flags! {
     ["connections", Scope::CommandLine]
 
     /// where clients connect, and how: by tcp:// (the default), tls://, ws:// or wss://; port 0 picks a free
@@ -80,6 +78,11 @@ gate::with_gate_flags! {
     #[argh(option, arg_name = "ORIGIN", from_str_fn(values::origin))]
     websocket_origin: Vec<String>,
 
+    /// a user that may only log in from a loopback address, such as RabbitMQ's guest. All other clients must
+    /// then log in with a readable user name. Repeatable
+    #[argh(option, arg_name = "NAME", from_str_fn(values::user))]
+    local_user: Vec<String>,
+
     ["limits", Scope::LimitsFile]
 
     /// the largest message that a client may send, inclusive; 0 is no limit [default: 0]
@@ -129,6 +132,11 @@ gate::with_gate_flags! {
     #[argh(option, arg_name = "packet|remaining-length|payload", default = "MessageSize::Packet",
            from_str_fn(values::mqtt_size))]
     mqtt_size: MessageSize,
+
+    /// which bytes of an AMQP 0-9-1 message count as its size: the body with its properties, or only the body
+    /// [default: message]
+    #[argh(option, arg_name = "message|body", default = "AmqpSize::Message", from_str_fn(values::amqp_size))]
+    amqp_size: AmqpSize,
 
     ["refusals", Scope::LimitsFile]
 

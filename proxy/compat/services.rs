@@ -85,13 +85,6 @@ pub async fn serve_admin(listener: TcpListener, metrics: Arc<Metrics>, lifecycle
     AdminPort { services, brokers }.serve(listener).await;
 }
 
-/// Defines methods whose body is one expression about the [`MetricRegistry`].
-macro_rules! pass_on {
-    ($registry:ident, $($name:ident($($argument:ident: $type:ty),*) $(-> $result:ty)? = $body:expr;)*) => {
-        $(pub fn $name(&self, $($argument: $type),*) $(-> $result)? { let $registry = &self.metrics; $body })*
-    };
-}
-
 impl Metrics {
     pub fn new(
         protocols: &[Protocol],
@@ -121,23 +114,64 @@ impl Metrics {
         &self.traffic
     }
 
-    pass_on! {
-        registry,
-        upstream_reached() = registry.families.upstream_up.set(1);
-        upstream_unreachable() = registry.families.upstream_up.set(0);
-        add_labels(vhosts: &[&str], groups: &[&str]) = registry.add_labels(vhosts, groups);
-        sums() -> [Sums; 2] = registry.sums();
-        protocol(name: &str) -> Arc<ProtocolMetrics> = registry.protocol(name);
-        forwarded(direction: Direction, bytes: u64) = registry.forwarded(direction, bytes);
-        is_upstream_up() -> bool = registry.is_upstream_up();
-        active_connections() -> u64 = registry.active_connections();
-        upstream_error(reason: &'static str) = registry.upstream_error(reason);
-        certificate_expiry(role: &'static str, not_after: SystemTime) = registry.certificate_expiry(role, not_after);
-        certificates_reloaded() = registry.certificates_reloaded.inc();
-        certificates_not_reloaded() = registry.certificates_not_reloaded.inc();
-        limits_read() = registry.limits_read();
-        limits_not_reloaded() = registry.limits_not_reloaded();
-        draining() = registry.families.draining.set(1);
+    pub fn upstream_reached(&self) {
+        self.metrics.families.upstream_up.set(1);
+    }
+
+    pub fn upstream_unreachable(&self) {
+        self.metrics.families.upstream_up.set(0);
+    }
+
+    pub fn add_labels(&self, vhosts: &[&str], groups: &[&str]) {
+        self.metrics.add_labels(vhosts, groups);
+    }
+
+    pub fn sums(&self) -> [Sums; 2] {
+        self.metrics.sums()
+    }
+
+    pub fn protocol(&self, name: &str) -> Arc<ProtocolMetrics> {
+        self.metrics.protocol(name)
+    }
+
+    pub fn forwarded(&self, direction: Direction, bytes: u64) {
+        self.metrics.forwarded(direction, bytes);
+    }
+
+    pub fn is_upstream_up(&self) -> bool {
+        self.metrics.is_upstream_up()
+    }
+
+    pub fn active_connections(&self) -> u64 {
+        self.metrics.active_connections()
+    }
+
+    pub fn upstream_error(&self, reason: &'static str) {
+        self.metrics.upstream_error(reason);
+    }
+
+    pub fn certificate_expiry(&self, role: &'static str, not_after: SystemTime) {
+        self.metrics.certificate_expiry(role, not_after);
+    }
+
+    pub fn certificates_reloaded(&self) {
+        self.metrics.certificates_reloaded.inc();
+    }
+
+    pub fn certificates_not_reloaded(&self) {
+        self.metrics.certificates_not_reloaded.inc();
+    }
+
+    pub fn limits_read(&self) {
+        self.metrics.limits_read();
+    }
+
+    pub fn limits_not_reloaded(&self) {
+        self.metrics.limits_not_reloaded();
+    }
+
+    pub fn draining(&self) {
+        self.metrics.families.draining.set(1);
     }
 }
 

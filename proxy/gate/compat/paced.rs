@@ -30,31 +30,66 @@ pub trait Paced {
     /// The frame with the client's names is held back.
     fn client_held(&mut self);
 
-    hidden_defaults! {
-        frame_kind(&self, _input: &[u8]) -> Option<(usize, FrameKind)> = None;
-        uncounted(&self) -> u64 = 0;
-        token_identities(&self) -> Vec<(Identity<'_>, u64)> = Vec::new();
-        client_turned_away(&mut self, _rule: &str) -> bool = false;
+    #[doc(hidden)]
+    fn frame_kind(&self, _input: &[u8]) -> Option<(usize, FrameKind)> {
+        None
+    }
+
+    #[doc(hidden)]
+    fn uncounted(&self) -> u64 {
+        0
+    }
+
+    #[doc(hidden)]
+    fn token_identities(&self) -> Vec<(Identity<'_>, u64)> {
+        Vec::new()
+    }
+
+    #[doc(hidden)]
+    fn client_turned_away(&mut self, _rule: &str) -> bool {
+        false
     }
 }
 
 impl<P: FrameHandler> Paced for Adapter<P> {
-    pass_on! {
-        &self.gate,
-        outline(input: &[u8]) -> Outline = RelayGate::outline(gate, input);
-        frame_kind(input: &[u8]) -> Option<(usize, FrameKind)> = RelayGate::frame_kind(gate, input);
-        uncounted() -> u64 = gate.uncounted();
-        standing() -> Standing = gate.info().standing;
-        token_identities() -> Vec<(Identity<'_>, u64)> = gate.guard().quota_names().by_token;
-        takes_over() -> bool = gate.guard().quota_names().takes_over;
+    fn outline(&self, input: &[u8]) -> Outline {
+        RelayGate::outline(&self.gate, input)
     }
 
-    pass_on! {
-        &mut self.gate,
-        message_waits() = gate.handle_event(RelayEvent::MessageDelayed);
-        client_unheard() = gate.handle_event(RelayEvent::ReadAheadFull);
-        client_held() = gate.handle_event(RelayEvent::ClientHeld);
-        client_turned_away(rule: &str) -> bool = RelayGate::reject_client(gate, rule);
+    fn frame_kind(&self, input: &[u8]) -> Option<(usize, FrameKind)> {
+        RelayGate::frame_kind(&self.gate, input)
+    }
+
+    fn uncounted(&self) -> u64 {
+        self.gate.uncounted()
+    }
+
+    fn standing(&self) -> Standing {
+        self.gate.info().standing
+    }
+
+    fn token_identities(&self) -> Vec<(Identity<'_>, u64)> {
+        self.gate.guard().quota_names().by_token
+    }
+
+    fn takes_over(&self) -> bool {
+        self.gate.guard().quota_names().takes_over
+    }
+
+    fn message_waits(&mut self) {
+        self.gate.handle_event(RelayEvent::MessageDelayed);
+    }
+
+    fn client_unheard(&mut self) {
+        self.gate.handle_event(RelayEvent::ReadAheadFull);
+    }
+
+    fn client_held(&mut self) {
+        self.gate.handle_event(RelayEvent::ClientHeld);
+    }
+
+    fn client_turned_away(&mut self, rule: &str) -> bool {
+        RelayGate::reject_client(&mut self.gate, rule)
     }
 
     fn identities(&self) -> (Vec<Identity<'_>>, AddressSyntax) {

@@ -71,37 +71,64 @@ impl Policy {
     }
 }
 
-/// Defines methods that return the policy after a change.
-macro_rules! setters {
-    ($($name:ident($policy:ident $(, $argument:ident: $type:ty)*) => $change:expr;)*) => {$(
-        #[doc(hidden)]
-        #[deprecated = "pass the flag to `Config::new`"]
-        pub fn $name(self $(, $argument: $type)*) -> Self {
-            let mut $policy = self;
-            $change;
-            $policy
-        }
-    )*};
-}
-
 impl Policy {
-    setters! {
-        with_auto_control_size(policy) => policy.options.has_auto_control_size = true;
-        with_issuer(policy) => policy.options.has_issuer = true;
-        with_server_names(policy) => policy.options.has_server_names = true;
-        with_local_users(policy, users: Vec<String>) => policy.options.flags.local_user = users;
-        with_quotas(policy, quotas: Option<Quotas>) => policy.options.quotas = quotas;
-        with_management_size(policy, size: ByteSize) => {
-            policy.options.management = Some(Limit::new(size, "--max-control-size"));
-        };
-        with_source(policy, command_line: String, file: Option<Arc<str>>) => {
-            policy.options.provenance.send_limits = command_line;
-            policy.options.provenance.file = file;
-        };
-        with_unadvertised(policy, rules: Vec<Rule>, groups: &[Group]) => {
-            let rules = Vec::from_iter(rules.iter().map(|rule| ClientRule::like(rule, ())));
-            policy.unadvertised = rule_set(&rules, groups);
-        };
+    #[doc(hidden)]
+    #[deprecated = "pass the flag to `Config::new`"]
+    pub fn with_auto_control_size(mut self) -> Self {
+        self.options.has_auto_control_size = true;
+        self
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "pass the flag to `Config::new`"]
+    pub fn with_issuer(mut self) -> Self {
+        self.options.has_issuer = true;
+        self
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "pass the flag to `Config::new`"]
+    pub fn with_server_names(mut self) -> Self {
+        self.options.has_server_names = true;
+        self
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "pass the flag to `Config::new`"]
+    pub fn with_local_users(mut self, users: Vec<String>) -> Self {
+        self.options.flags.local_user = users;
+        self
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "pass the flag to `Config::new`"]
+    pub fn with_quotas(mut self, quotas: Option<Quotas>) -> Self {
+        self.options.quotas = quotas;
+        self
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "pass the flag to `Config::new`"]
+    pub fn with_management_size(mut self, size: ByteSize) -> Self {
+        self.options.management = Some(Limit::new(size, "--max-control-size"));
+        self
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "pass the flag to `Config::new`"]
+    pub fn with_source(mut self, command_line: String, file: Option<Arc<str>>) -> Self {
+        self.options.provenance.send_limits = command_line;
+        self.options.provenance.file = file;
+        self
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "pass the flag to `Config::new`"]
+    #[allow(clippy::needless_pass_by_value, reason = "a released signature")]
+    pub fn with_unadvertised(mut self, rules: Vec<Rule>, groups: &[Group]) -> Self {
+        let rules = Vec::from_iter(rules.iter().map(|rule| ClientRule::like(rule, ())));
+        self.unadvertised = rule_set(&rules, groups);
+        self
     }
 
     /// The limits for sending on the command line, one on each line, and the text of the limits file.

@@ -25,7 +25,7 @@ pub(crate) trait FrameHandler: EndHandler + PacedHandler + Send + 'static {
     /// The heartbeat periods of silence after which every known broker has given a client up.
     const PATIENCE: u32;
 
-    // The state that the walker shares with the protocol. `share_state!` implements these.
+    // The state that the walker shares with the protocol.
 
     /// The walker's state for one side.
     fn stream(&self, side: Side) -> &Stream<Self::FollowUp>;
@@ -169,19 +169,6 @@ pub(crate) trait FrameHandler: EndHandler + PacedHandler + Send + 'static {
         None
     }
 }
-
-/// Gives the walker a protocol's `guard`, and the [`Stream`] in this field of its `sides`.
-#[rustfmt::skip]
-macro_rules! share_state {
-    ($stream:ident) => {
-        fn stream(&self, side: Side) -> &$crate::walk::Stream<Self::FollowUp> { &self.sides.of(side).$stream }
-        fn stream_mut(&mut self, side: Side) -> &mut $crate::walk::Stream<Self::FollowUp> { &mut self.sides.of_mut(side).$stream }
-        #[inline]
-        fn guard(&self) -> &Guard { &self.guard }
-        fn guard_mut(&mut self) -> &mut Guard { &mut self.guard }
-    };
-}
-pub(crate) use share_state;
 
 /// The walker's state for one side.
 #[derive(Debug)]

@@ -18,7 +18,7 @@ mod walker;
 
 use std::sync::Arc;
 
-pub(crate) use self::handler::{Decision, FrameHandler, Halt, Stream, arrived, share_state};
+pub(crate) use self::handler::{Decision, FrameHandler, Halt, Stream, arrived};
 pub(crate) use self::leftovers::Leftover;
 pub(crate) use self::protocol::{EndHandler, PacedHandler};
 pub(crate) use self::unfinished::{LastFrame, Unfinished};

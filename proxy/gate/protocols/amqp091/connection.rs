@@ -297,7 +297,22 @@ impl FrameHandler for Connection {
     /// RabbitMQ waits for two to three periods. The fourth allows for a timer that is late.
     const PATIENCE: u32 = 4;
 
-    crate::walk::share_state!(stream);
+    fn stream(&self, side: Side) -> &Stream<Self::FollowUp> {
+        &self.sides.of(side).stream
+    }
+
+    fn stream_mut(&mut self, side: Side) -> &mut Stream<Self::FollowUp> {
+        &mut self.sides.of_mut(side).stream
+    }
+
+    #[inline]
+    fn guard(&self) -> &Guard {
+        &self.guard
+    }
+
+    fn guard_mut(&mut self) -> &mut Guard {
+        &mut self.guard
+    }
 
     fn apply_limits(&mut self) {
         let closes = self.guard.on_oversize() == OnOversize::Close;

@@ -19,7 +19,7 @@ use crate::quirks::emqx::DeliveryRefusal;
 use crate::quirks::paho_java_3::PahoJava;
 use crate::quirks::paho_java_5::LongDelivery;
 use crate::timer::earliest;
-use crate::walk::{Decision, FrameHandler, Leftover};
+use crate::walk::{Decision, FrameHandler, Leftover, Stream};
 
 /// The gate of one MQTT connection.
 #[derive(Debug)]
@@ -189,7 +189,22 @@ impl FrameHandler for Connection {
     /// A broker must close after 1.5 periods (MQTT 3.1.1 §3.1.2.10). RabbitMQ takes up to 2.25.
     const PATIENCE: u32 = 3;
 
-    crate::walk::share_state!(walk);
+    fn stream(&self, side: Side) -> &Stream<Self::FollowUp> {
+        &self.sides.of(side).walk
+    }
+
+    fn stream_mut(&mut self, side: Side) -> &mut Stream<Self::FollowUp> {
+        &mut self.sides.of_mut(side).walk
+    }
+
+    #[inline]
+    fn guard(&self) -> &Guard {
+        &self.guard
+    }
+
+    fn guard_mut(&mut self) -> &mut Guard {
+        &mut self.guard
+    }
 
     fn stop_writing(&mut self) {
         self.stage = Stage::Disconnected;

@@ -213,7 +213,22 @@ impl FrameHandler for Connection {
     /// seventh period allows for a timer that is late.
     const PATIENCE: u32 = 7;
 
-    crate::walk::share_state!(stream);
+    fn stream(&self, side: Side) -> &Stream<Self::FollowUp> {
+        &self.sides.of(side).stream
+    }
+
+    fn stream_mut(&mut self, side: Side) -> &mut Stream<Self::FollowUp> {
+        &mut self.sides.of_mut(side).stream
+    }
+
+    #[inline]
+    fn guard(&self) -> &Guard {
+        &self.guard
+    }
+
+    fn guard_mut(&mut self) -> &mut Guard {
+        &mut self.guard
+    }
 
     fn apply_limits(&mut self) {
         let Some(limits) = self.guard.limits() else {
