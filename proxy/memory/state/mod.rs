@@ -14,8 +14,8 @@ use tokio::time::Instant;
 use super::room::{IDLE_SOCKETS, PAGE, simultaneous_senders};
 use super::stalls::Stalls;
 use super::{
-    Budget, ChargedBuffers, ClientCost, FirstBuffers, Gauge, MemoryUsage, Permits, Pressure,
-    Reservation, Room, Stall,
+    Budget, BufferSizes, ChargedBuffers, ClientCost, FirstBuffers, Gauge, MemoryUsage, Permits,
+    Pressure, Reservation, Room, Stall,
 };
 use crate::lock::lock;
 
@@ -148,11 +148,18 @@ impl Memory {
         self.sender_cost.store(cost.of_sender(buffers), Relaxed);
     }
 
-    /// Whether directions may be wide. A fleet beyond the sizing rule needs its whole limit for one broadcast.
+    /// Whether a direction may be wide. A fleet beyond the sizing rule needs its whole limit for one broadcast.
+    ///
+    /// The rule allows only for narrow reads when all clients send at once. So uploads widen only into the memory
+    /// that it leaves over.
     #[inline]
-    pub(crate) fn allows_widening(&self) -> bool {
+    pub(crate) fn allows_widening(&self, sizes: &BufferSizes) -> bool {
         self.under_limit().is_none_or(|limited| {
-            let most = simultaneous_senders(limited.limit(), self.sender_cost.load(Relaxed));
+            let room = match sizes.is_to_broker() {
+                true => limited.limit().saturating_sub(self.width_budget.used()),
+                false => limited.limit(),
+            };
+            let most = simultaneous_senders(room, self.sender_cost.load(Relaxed));
             self.budget.is_lending() && self.connected() <= most
         })
     }

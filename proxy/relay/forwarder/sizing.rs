@@ -39,7 +39,7 @@ impl<S: Socket> Sizing<'_, S> {
     pub(super) fn adjust_width(&mut self, memory: &Memory) {
         let resize = match (self.sizes.wants_width(), self.sizes.width()) {
             (false, 0) => return,
-            _ if !memory.allows_widening() => self.sizes.narrow(),
+            _ if !memory.allows_widening(self.sizes) => self.sizes.narrow(),
             (true, _) => {
                 let sink = SinkFacts {
                     status: self.sink.status(),
@@ -144,6 +144,21 @@ mod tests {
             }
             sizing(&mut sizes, &socket).adjust_width(&memory);
             assert_eq!(sizes.width() > 0, is_wide, "{cost:?}, {clients}, {used} %");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_upload_stays_wide_only_in_memory_that_the_sizing_rule_leaves_over() {
+        let (_listener, socket, mut sizes) = fixed(ReceiverKind::Broker).await;
+        let (memory, _gauge) = TestGauge::memory();
+        for _ in 0..4 {
+            sizes.message_forwarded(100_000, Instant::now());
+        }
+
+        for (clients, is_wide) in [(900, true), (900, true), (935, false)] {
+            memory.clients().store(clients, Relaxed);
+            sizing(&mut sizes, &socket).adjust_width(&memory);
+            assert_eq!(sizes.width() > 0, is_wide, "{clients}");
         }
     }
 

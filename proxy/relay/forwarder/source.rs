@@ -474,7 +474,7 @@ impl Source {
         }
 
         if read_mode.peeks > 0 || matches!(need, Need::Forward(_)) {
-            read_mode.saves_memory = !memory.allows_widening();
+            read_mode.saves_memory = !memory.allows_widening(&self.sizes);
         }
         let min_spliced = match read_mode.peeks {
             0 => read_mode.min_spliced(),

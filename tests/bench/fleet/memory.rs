@@ -27,7 +27,7 @@ impl Site {
         format!("{admitted}; all stall: {}", self.stall(Sender::Broker))
     }
 
-    /// A fleet of the sizing rule uses up the budget for widening with the messages of one side. Then all stall in a
+    /// A fleet of the sizing rule widens as far as it may for the messages of one side. Then all stall in a
     /// broadcast, or all publish at once.
     pub(crate) fn widened(&mut self, sender: Sender) -> String {
         let admitted = self.connect(self.sizing_rule());
@@ -46,7 +46,8 @@ impl Site {
             .lines()
             .find_map(|line| line.strip_prefix("sizegate_buffer_memory_widened_bytes "));
         let kib = widened.map_or(0, |bytes| bytes.parse::<usize>().unwrap() >> 10);
-        self.has_failed |= kib == 0;
+        // A full fleet has no memory left for wide uploads.
+        self.has_failed |= kib == 0 && matches!(sender, Sender::Broker);
         let result = match sender {
             Sender::Device => self.burst(None),
             Sender::Broker => format!("{admitted}; all stall: {}", self.stall(sender)),
