@@ -95,7 +95,8 @@ fn a_check_writes_nothing_and_needs_no_folder() {
 fn a_hanging_disk_stops_no_start_no_client_and_no_stop() {
     let folder = folder_in_memory();
     // Opening a pipe waits for its writer.
-    let made = Command::new("mkfifo")
+    let made = Command::new("sh")
+        .args(["-c", r#"command -p mkfifo "$0""#])
         .arg(folder.path().join("state.json"))
         .status();
     assert!(made.unwrap().success());
