@@ -150,13 +150,13 @@ impl Memory {
 
     /// Whether a direction may be wide. A fleet beyond the sizing rule needs its whole limit for one broadcast.
     ///
-    /// The rule allows only for narrow reads when all clients send at once. So uploads widen only into the memory
-    /// that it leaves over.
+    /// The rule allows only for narrow reads when all clients send at once. So uploads widen only if it leaves
+    /// a quarter of the limit over.
     #[inline]
     pub(crate) fn allows_widening(&self, sizes: &BufferSizes) -> bool {
         self.under_limit().is_none_or(|limited| {
             let room = match sizes.is_to_broker() {
-                true => limited.limit().saturating_sub(self.width_budget.used()),
+                true => limited.limit() / 4 * 3,
                 false => limited.limit(),
             };
             let most = simultaneous_senders(room, self.sender_cost.load(Relaxed));

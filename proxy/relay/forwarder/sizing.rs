@@ -148,14 +148,14 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_upload_stays_wide_only_in_memory_that_the_sizing_rule_leaves_over() {
+    async fn an_upload_stays_wide_only_if_the_sizing_rule_leaves_a_quarter_over() {
         let (_listener, socket, mut sizes) = fixed(ReceiverKind::Broker).await;
         let (memory, _gauge) = TestGauge::memory();
         for _ in 0..4 {
             sizes.message_forwarded(100_000, Instant::now());
         }
 
-        for (clients, is_wide) in [(900, true), (900, true), (935, false)] {
+        for (clients, is_wide) in [(680, true), (700, false)] {
             memory.clients().store(clients, Relaxed);
             sizing(&mut sizes, &socket).adjust_width(&memory);
             assert_eq!(sizes.width() > 0, is_wide, "{clients}");
