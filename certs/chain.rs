@@ -96,7 +96,8 @@ impl CertifiedPeer<'_> {
     /// Checks a path that ends at `entry`.
     fn check_path(&self, path: &VerifiedPath<'_>, entry: &Entry) -> Result<(), CertificateError> {
         let sent = Vec::from_iter(path.intermediate_certificates().map(|it| it.der()));
-        let (mut issuer, mut cas) = (entry.parsed(), 0);
+        let mut issuer = entry.parsed();
+        let mut cas = 0;
         // Name constraints do not apply to a CA that only renews its own key (RFC 5280 §6.1.3).
         let mut constrained = vec![self.parsed];
 
@@ -118,7 +119,7 @@ impl CertifiedPeer<'_> {
             allows_common_names(&ca, &self.parsed)
                 && constrained
                     .iter()
-                    .all(|it| name_constraints::allow(&ca, it))
+                    .all(|certificate| name_constraints::allow(&ca, certificate))
                 && name_constraints::anchor(&above.der).is_some_and(|above| {
                     let anchor = TrustAnchor {
                         name_constraints: above.name_constraints,

@@ -36,8 +36,9 @@ pub(crate) fn certificate(error: &CertificateError) -> String {
             // Each name has the form `DnsName("broker")` or `IpAddress(::1)`.
             let names = presented
                 .iter()
-                .filter_map(|it| it.split(['(', ')']).nth(1));
-            let (name, names) = (expected.to_str(), Vec::from_iter(names).join(", "));
+                .filter_map(|name| name.split(['(', ')']).nth(1));
+            let name = expected.to_str();
+            let names = Vec::from_iter(names).join(", ");
             return match &*names {
                 "" => format!(
                     "not valid for name \"{name}\": it has no subject alternative name, and its CN \

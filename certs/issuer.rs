@@ -45,7 +45,7 @@ impl Issuer {
         let own = pair
             .cert
             .first()
-            .and_then(|it| ParsedCertificate::from_der(it).ok());
+            .and_then(|der| ParsedCertificate::from_der(der).ok());
         let own = own.filter(ParsedCertificate::signs_certificates).ok_or_else(|| {
             unsuitable("the first certificate is not a CA; it needs basicConstraints=CA:TRUE, and keyCertSign in its keyUsage")
         })?;
@@ -55,10 +55,9 @@ impl Issuer {
             .find_map(|(scheme, algorithm)| Some((pair.key.choose_scheme(&[scheme])?, algorithm)))
             .ok_or_else(|| unsuitable("its key cannot sign certificates; use ECDSA P-256"))?;
 
-        let intermediates = pair
-            .cert
-            .iter()
-            .filter(|it| !ParsedCertificate::from_der(it).is_ok_and(|it| it.is_self_signed()));
+        let intermediates = pair.cert.iter().filter(|der| {
+            !ParsedCertificate::from_der(der).is_ok_and(|parsed| parsed.is_self_signed())
+        });
         let issuer = Self {
             name: own.subject.to_vec(),
             extensions: shared_extensions(&own)

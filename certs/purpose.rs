@@ -135,16 +135,16 @@ pub(crate) fn check_dates(
 /// Whether the name constraints of a CA allow the host names in a peer's CN, which count in the absence of
 /// alternative DNS names. webpki ignores the CN, but brokers take it as the user.
 pub(crate) fn allows_common_names(ca: &ParsedCertificate<'_>, own: &ParsedCertificate<'_>) -> bool {
-    let is_label = |it: &str| {
-        !it.is_empty()
-            && it.trim_matches('-') == it
-            && it
+    let is_label = |label: &str| {
+        !label.is_empty()
+            && label.trim_matches('-') == label
+            && label
                 .chars()
                 .all(|c| c.is_ascii_alphanumeric() || "-_".contains(c))
     };
 
     let names = common_names(own.subject).flatten();
-    let mut hosts = names.filter(|it| it.contains('.') && it.split('.').all(is_label));
+    let mut hosts = names.filter(|name| name.contains('.') && name.split('.').all(is_label));
     let [permitted, excluded] = ca.domains();
 
     own.has_dns_name()

@@ -199,14 +199,16 @@ impl ConfigSource for ListenerSource {
         let certificate = identity.certificates()?.swap_remove(0);
 
         // Version 1 has a warning of its own.
-        let has_no_name = ParsedCertificate::from_der(&certificate)
-            .is_ok_and(|it| it.version > 1 && it.extension(ALTERNATIVE_NAMES).is_none());
+        let has_no_name = ParsedCertificate::from_der(&certificate).is_ok_and(|parsed| {
+            parsed.version > 1 && parsed.extension(ALTERNATIVE_NAMES).is_none()
+        });
         let mut caveats = Vec::from_iter(has_no_name.then_some(Caveat::NoAlternativeName));
 
         let builder = ServerConfig::builder_with_provider(provider())
             .with_protocol_versions(versions(self.files.min_version))
             .expect("the provider has cipher suites for each version");
-        let (mut cas, mut lists) = (None, Vec::new());
+        let mut cas = None;
+        let mut lists = Vec::new();
         let builder = match client_ca {
             None => builder.with_no_client_auth(),
             Some(file) => {
@@ -221,7 +223,7 @@ impl ConfigSource for ListenerSource {
                 lists.extend(
                     client_crl
                         .iter()
-                        .flat_map(|it| cas.revoked().lifetimes(it, cas)),
+                        .flat_map(|file| cas.revoked().lifetimes(file, cas)),
                 );
                 let verifier = ClientVerifier::new(Arc::clone(cas), self.client_auth);
 

@@ -82,8 +82,8 @@ impl<'a> Version1<'a> {
 
         let mut sent = sent
             .iter()
-            .flat_map(|it| ParsedCertificate::from_der(it.as_ref()));
-        let mut unsigned = match sent.any(|it| !it.is_self_issued()) {
+            .flat_map(|der| ParsedCertificate::from_der(der.as_ref()));
+        let mut unsigned = match sent.any(|certificate| !certificate.is_self_issued()) {
             true => Version1Fault::Indirect.into(),
             false => CertificateError::UnknownIssuer,
         };

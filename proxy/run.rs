@@ -58,7 +58,9 @@ pub struct Sidecar {
 impl Sidecar {
     /// Opens all ports before anything else, so that errors are reported at once.
     pub(crate) fn open(setup: Setup) -> Result<Self, RunError> {
-        let (flags, listeners, declaration) = (setup.flags, setup.listeners, setup.declaration);
+        let flags = setup.flags;
+        let listeners = setup.listeners;
+        let declaration = setup.declaration;
         for (flag, hint) in declaration.deprecated_flags() {
             warn!(flag, hint, "flag deprecated");
         }
@@ -67,7 +69,9 @@ impl Sidecar {
         descriptors::raise_limit();
         let container = Container::find();
         let cost = client_cost(&listeners);
-        let memory_limit = container.clone().map(|it| MemoryLimit::new(it, cost));
+        let memory_limit = container
+            .clone()
+            .map(|container| MemoryLimit::new(container, cost));
         let in_bytes = |size: ByteSize| usize::try_from(size.0).unwrap_or(usize::MAX);
         let budget = flags.buffer_memory.map(in_bytes);
         let memory = match container {
@@ -109,7 +113,8 @@ impl Sidecar {
             ..Services::for_settings(SharedSettings::new(setup.settings))?
         });
 
-        let (brokers, timeout) = (&services.brokers, flags.connect_timeout);
+        let brokers = &services.brokers;
+        let timeout = flags.connect_timeout;
         let destinations = listeners.iter().map(|it| it.destination.clone());
         let has_chosen_drain = declaration.line.has("--drain-timeout");
         let site = Site {

@@ -24,7 +24,8 @@ pub enum TransactionRequest<'a> {
 
 /// Reads a complete message to a coordinator; `None` unless its body is exactly one request.
 pub fn transaction_request(payload: &[u8]) -> Option<TransactionRequest<'_>> {
-    let (mut at, mut body) = (0, None);
+    let mut at = 0;
+    let mut body = None;
     while at < payload.len() {
         let rest = payload.get(at..)?;
         let Ok(Parsed::Value(len)) = value_len(rest) else {

@@ -42,7 +42,8 @@ impl Deframer {
     /// Moves the binary payloads in `bytes` to its front, and returns their length. Bytes after the
     /// [end](Self::end) are ignored.
     pub fn read(&mut self, bytes: &mut [u8], on_ping: &mut dyn FnMut(&[u8])) -> usize {
-        let (mut at, mut payload) = (0, 0);
+        let mut at = 0;
+        let mut payload = 0;
         loop {
             let rest = bytes.get_mut(at..).unwrap_or_default();
             match &mut self.position {

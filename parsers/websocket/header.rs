@@ -20,7 +20,8 @@ impl Header {
         };
 
         // The reserved bits count as part of the opcode, because no extension is negotiated.
-        let (is_final, opcode) = (first & FINAL != 0, first & !FINAL);
+        let is_final = first & FINAL != 0;
+        let opcode = first & !FINAL;
         let (short_len, extended_len) = match second & !MASKED {
             LEN_16 => (0, 2),
             LEN_64 => (0, 8),

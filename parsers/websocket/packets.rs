@@ -76,7 +76,7 @@ impl Packets {
             },
             PacketFormat::Amqp10 => match start.bytes().first_chunk()? {
                 b"AMQP" => Some(AMQP_HEADER),
-                size => Some(u32::from_be_bytes(*size) as usize).filter(|&it| it >= AMQP_HEADER),
+                size => Some(u32::from_be_bytes(*size) as usize).filter(|&len| len >= AMQP_HEADER),
             },
             PacketFormat::Other => None,
         };

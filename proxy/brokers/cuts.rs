@@ -54,20 +54,26 @@ impl Cuts {
         match cuts
             .iter()
             .enumerate()
-            .find(|(_, it)| it.sender() == cut.sender())
+            .find(|(_, earlier)| earlier.sender() == cut.sender())
         {
             Some((_, earlier)) if connected < earlier.at => return,
             Some((position, _)) => cut.count += cuts.remove(position).count,
             // A fleet that is cut in turn must not displace each sender before its second cut.
-            None if cuts.len() == MAX_SENDERS => match cuts.iter().rposition(|it| it.count == 1) {
-                Some(position) => _ = cuts.remove(position),
-                None => return,
-            },
+            None if cuts.len() == MAX_SENDERS => {
+                match cuts.iter().rposition(|earlier| earlier.count == 1) {
+                    Some(position) => _ = cuts.remove(position),
+                    None => return,
+                }
+            }
             None => {}
         }
 
         if cut.count == MIN_REPEATED
-            && cuts.iter().filter(|it| it.count >= MIN_REPEATED).count() < MAX_SHOWN
+            && cuts
+                .iter()
+                .filter(|earlier| earlier.count >= MIN_REPEATED)
+                .count()
+                < MAX_SHOWN
         {
             cut.log(fields);
         }

@@ -232,7 +232,8 @@ impl BrokerStates {
         }
         let learned = states.iter().filter(|(_, state)| !state.is_configured);
         if learned.clone().count() > MAX_LEARNED
-            && let Some((least, _)) = learned.min_by_key(|(_, it)| (it.was_ever_up, it.last_client))
+            && let Some((least, _)) =
+                learned.min_by_key(|(_, health)| (health.was_ever_up, health.last_client))
         {
             states.remove(&least.clone());
         }

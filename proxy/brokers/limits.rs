@@ -130,7 +130,7 @@ impl BrokerLimits {
     pub(super) fn shared_with(&self, mut classes: Vec<SizeClass>, cuts: &Cuts) -> Vec<SizeClass> {
         let mut highest = HashMap::new();
         for evidence in lock(&self.0).evidence.values().filter(|it| it.is_recent()) {
-            if let Some(size) = evidence.size.filter(|it| *it > 0) {
+            if let Some(size) = evidence.size.filter(|size| *size > 0) {
                 let shown = (size, evidence.sender.at);
                 let known = highest
                     .entry((Arc::clone(&evidence.broker), evidence.sender.syntax))
@@ -140,7 +140,8 @@ impl BrokerLimits {
         }
 
         for class in &mut classes {
-            let (syntax, size) = (class.largest.syntax, class.largest.size);
+            let syntax = class.largest.syntax;
+            let size = class.largest.size;
             class.share_limit(|upstream| {
                 let &(limit, named_at) = highest.get(&(Arc::clone(upstream), syntax))?;
                 // In MQTT 3, only a cut shows the limit. That of a larger message says nothing about this one.

@@ -9,7 +9,8 @@ pub(super) fn translate(typed: &mut Vec<TypedFlag>) -> Result<(), String> {
             .iter()
             .any(|typed| typed.flag == name && typed.is_common())
     };
-    let (has_certificate, has_interval) = (has("--tls-cert"), has(RELOAD_INTERVAL));
+    let has_certificate = has("--tls-cert");
+    let has_interval = has(RELOAD_INTERVAL);
 
     let listeners = typed.iter_mut().filter(|typed| typed.flag == "--listen");
     let addresses: Vec<_> = listeners.filter_map(|it| it.value.as_mut()).collect();

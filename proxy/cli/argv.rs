@@ -63,7 +63,8 @@ impl Splitter {
         words: impl Iterator<Item = OsString>,
     ) -> (Vec<TypedFlag>, Vec<String>) {
         let mut words = words.peekable();
-        let (mut typed, mut faults) = (Vec::new(), Vec::new());
+        let mut typed = Vec::new();
+        let mut faults = Vec::new();
         while let Some(word) = words.next() {
             if word == "--" {
                 faults.extend(

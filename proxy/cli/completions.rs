@@ -36,15 +36,17 @@ fn bash(flags: &[Flag], commands: &[Subcommand]) -> String {
     }
 
     let flag_names = |flags: &[Flag]| Vec::from_iter(flags.iter().map(|it| it.name)).join(" ");
-    let cases = commands.iter().map(|it| {
+    let cases = commands.iter().map(|command| {
         format!(
             "        *:{}) offered='{}' ;;\n",
-            it.name,
-            flag_names(&it.flags)
+            command.name,
+            flag_names(&command.flags)
         )
     });
-    let (values, cases) = (values.concat(), String::from_iter(cases));
-    let (flags, commands) = (flag_names(flags), names(commands));
+    let values = values.concat();
+    let cases = String::from_iter(cases);
+    let flags = flag_names(flags);
+    let commands = names(commands);
 
     format!(
         r#"_sizegate() {{
@@ -73,16 +75,18 @@ fn zsh(flags: &[Flag], commands: &[Subcommand]) -> String {
     let described =
         described.map(|(name, meaning)| format!("    '{name}:{}'\n", zsh_quoted(meaning)));
 
-    let cases = commands.iter().map(|it| {
+    let cases = commands.iter().map(|command| {
         format!(
             "*:{})\n    shift words; (( CURRENT-- ))\n{} ;;\n",
-            it.name,
-            zsh_arguments(&it.flags)
+            command.name,
+            zsh_arguments(&command.flags)
         )
     });
 
-    let (described, cases) = (String::from_iter(described), String::from_iter(cases));
-    let (flags, commands) = (zsh_arguments(flags), names(commands));
+    let described = String::from_iter(described);
+    let cases = String::from_iter(cases);
+    let flags = zsh_arguments(flags);
+    let commands = names(commands);
     format!(
         "#compdef sizegate
 local -a subcommands=(
@@ -146,7 +150,8 @@ fn fish(flags: &[Flag], commands: &[Subcommand]) -> String {
         .map(|it| (it.name, it.meaning))
         .chain([("help", HELP_MEANING)]);
     for (name, meaning) in described {
-        let (when, meaning) = (is_word(1), fish_quoted(meaning));
+        let when = is_word(1);
+        let meaning = fish_quoted(meaning);
         lines.push(format!(
             "complete -c sizegate -n '{when}' -a {name} -d '{meaning}'"
         ));

@@ -14,7 +14,9 @@ use super::{Invocation, without_url_password};
 impl Invocation {
     /// Adds the valid flags of a limits file. Describes every error, with its line.
     pub(crate) fn with_limits_file(&self, text: &str) -> (Self, Vec<String>) {
-        let (mut merged, mut splitter, mut all) = (self.clone(), Splitter::for_file(), Vec::new());
+        let mut merged = self.clone();
+        let mut splitter = Splitter::for_file();
+        let mut all = Vec::new();
         for (number, text) in (1..).zip(clean(text).lines()) {
             let (flags, mut faults) = match shlex::split(&for_shell(text)) {
                 Some(words) => splitter.split(words.into_iter().map(OsString::from)),
@@ -31,7 +33,7 @@ impl Invocation {
             for mut flag in flags {
                 let name = flag.flag;
                 flag.line = Some(number);
-                faults.extend(match definition(name).filter(|it| it.scope == Scope::LimitsFile) {
+                faults.extend(match definition(name).filter(|flag| flag.scope == Scope::LimitsFile) {
                     None => Some(format!(
                         "{name} is not allowed here: use it on the command line, and only flags of the sections \
                          \"limits\" and \"refusals\" in this file"

@@ -186,7 +186,8 @@ fn for_argh<'a>(command: &str, flags: &[Flag], typed: &[&'a str]) -> Vec<&'a str
     let mut lists_snapshots = false;
     // argh takes `-` for a flag, unless it follows `--`. So it and the arguments after it move to the end.
     let mut last = Vec::new();
-    let (mut has_argument, mut last_listed) = (false, None);
+    let mut has_argument = false;
+    let mut last_listed = None;
 
     for &word in typed {
         let is_value = words.last().is_some_and(takes_value);

@@ -138,21 +138,23 @@ impl TopLevelCommand for Args {}
 impl ArgsInfo for Args {
     fn get_args_info() -> CommandInfoWithArgs {
         static FLAGS: LazyLock<Vec<FlagInfo<'static>>> = LazyLock::new(|| {
-            let flags =
-                DEFINITIONS.iter().map(|it| FlagInfo {
-                    kind: it.flag.value.map_or(FlagInfoKind::Switch, |arg_name| {
-                        FlagInfoKind::Option { arg_name }
+            let flags = DEFINITIONS.iter().map(|definition| FlagInfo {
+                kind: definition
+                    .flag
+                    .value
+                    .map_or(FlagInfoKind::Switch, |arg_name| FlagInfoKind::Option {
+                        arg_name,
                     }),
-                    optionality: if it.flag.repeats {
-                        Optionality::Repeating
-                    } else {
-                        Optionality::Optional
-                    },
-                    long: it.flag.name,
-                    short: None,
-                    description: it.flag.meaning,
-                    hidden: it.scope == Scope::Hidden,
-                });
+                optionality: if definition.flag.repeats {
+                    Optionality::Repeating
+                } else {
+                    Optionality::Optional
+                },
+                long: definition.flag.name,
+                short: None,
+                description: definition.flag.meaning,
+                hidden: definition.scope == Scope::Hidden,
+            });
             flags.collect()
         });
 

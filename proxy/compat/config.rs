@@ -106,11 +106,11 @@ impl Config {
 
     fn of(setup: Setup) -> Self {
         let flags = setup.flags;
-        let listeners = setup.listeners.iter().cloned().map(|it| Listener {
-            listen: it.listen,
-            destination: it.destination,
-            proxies: it.proxies,
-            tls: it.tls,
+        let listeners = setup.listeners.iter().cloned().map(|listener| Listener {
+            listen: listener.listen,
+            destination: listener.destination,
+            proxies: listener.proxies,
+            tls: listener.tls,
         });
 
         Self {
@@ -216,7 +216,7 @@ pub fn run_service(config: Config) -> Result<crate::DrainOutcome, RunError> {
 fn origins(listeners: &[Listener], declared: &[ListenerConfig]) -> Vec<Option<usize>> {
     let mut pairs = Vec::new();
     for (origin, old) in declared.iter().enumerate() {
-        let has_same_broker = |it: &&ListenerConfig| it.destination == old.destination;
+        let has_same_broker = |listener: &&ListenerConfig| listener.destination == old.destination;
         let shares_broker = declared.iter().filter(has_same_broker).count() > 1;
         for (position, new) in listeners.iter().enumerate() {
             let same_broker = new.destination == old.destination;
@@ -237,7 +237,8 @@ fn origins(listeners: &[Listener], declared: &[ListenerConfig]) -> Vec<Option<us
     }
 
     pairs.sort_unstable();
-    let (mut origins, mut taken) = (vec![None; listeners.len()], HashSet::new());
+    let mut origins = vec![None; listeners.len()];
+    let mut taken = HashSet::new();
     for (_, position, origin) in pairs {
         if let Some(slot @ None) = origins.get_mut(position)
             && taken.insert(origin)

@@ -15,7 +15,8 @@ use crate::cli::Invocation;
 
 /// The digest of the limits of a command line.
 pub(super) fn of(line: &Invocation, rules: &Rules) -> String {
-    let (flags, spec) = (&line.flags, &rules.spec);
+    let flags = &line.flags;
+    let spec = &rules.spec;
     let mut groups = Vec::from_iter(spec.groups.iter().flat_map(|group| {
         let users = group.users.iter();
         users.map(|user| format!("{} {}", group.name, Selector::User(user.clone())))
@@ -33,8 +34,8 @@ pub(super) fn of(line: &Invocation, rules: &Rules) -> String {
         groups,
         listed(&spec.send_rules, |rule| rule.limit().size.to_string()),
         listed(&spec.receive_rules, |rule| rule.limit().size.to_string()),
-        listed(&rules.quotas, |it| {
-            format!("{} {} {:?}", it.kind.name(), it.amount, it.period)
+        listed(&rules.quotas, |quota| {
+            format!("{} {} {:?}", quota.kind.name(), quota.amount, quota.period)
         }),
         listed(&rules.actions, |rule| format!("{:?}", rule.value)),
     ];

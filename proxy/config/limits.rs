@@ -62,7 +62,9 @@ pub(crate) fn policy_spec(line: &Invocation, problems: &mut Vec<Problem>) -> Pol
     spec.groups = parse_each(line, "--group", &flags.group, problems, group_spec);
 
     let undeclared = spec.undeclared_groups().into_iter();
-    let undeclared: HashMap<_, _> = undeclared.map(|it| (it.rule.clone(), it)).collect();
+    let undeclared: HashMap<_, _> = undeclared
+        .map(|entry| (entry.rule.clone(), entry))
+        .collect();
     for (flag, texts) in rules {
         parse_each(line, flag, texts, problems, |text| {
             let fault = undeclared.get(&format!("{flag} {text}"));

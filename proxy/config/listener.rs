@@ -30,7 +30,8 @@ pub(crate) struct ListenerConfig {
 /// The line in `--check`.
 impl fmt::Display for ListenerConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (listen, destination) = (self.listen, &self.destination);
+        let listen = self.listen;
+        let destination = &self.destination;
         let transport = match (listen.uses_tls, listen.uses_websocket) {
             (false, false) => "plain TCP",
             (true, false) => "TLS",

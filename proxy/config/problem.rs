@@ -126,7 +126,7 @@ pub(super) fn parse_each<T, E: Into<Problem>>(
             Err(error) => {
                 let meant = corrected(text, "#").filter(|_| flag != "--group");
                 let mut problem = error.into();
-                match (meant.map(|it| parse(&it).map(|_| it)), &mut problem) {
+                match (meant.map(|rule| parse(&rule).map(|_| rule)), &mut problem) {
                     // Only a valid rule is advised, so its other fault is reported first.
                     (Some(Err(other)), _) => problem = other.into().with_value(text),
                     (Some(Ok(rule)), Problem::Setting { expected, .. }) => {

@@ -38,7 +38,7 @@ pub(super) fn read(
                 None => (None, text),
             };
             let amount = amount(value.trim())?;
-            let selectors = selectors.map_or(Ok(Vec::new()), |it| for_clients(it, groups))?;
+            let selectors = selectors.map_or(Ok(Vec::new()), |text| for_clients(text, groups))?;
 
             let rule = format!("{flag} {text}");
             warnings.extend(amount.hint.map(|hint| Warning::effect(&rule, &hint)));

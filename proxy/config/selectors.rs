@@ -32,7 +32,9 @@ pub(crate) fn corrected(text: &str, any_key: &str) -> Option<String> {
 
 fn corrected_part(part: &str, any_key: &str) -> Option<String> {
     // With `=`, the part belongs to the subject of a certificate.
-    let (word, rest) = part.split_once(':').filter(|it| !it.0.contains('='))?;
+    let (word, rest) = part
+        .split_once(':')
+        .filter(|halves| !halves.0.contains('='))?;
     let (name, amount) = rest.split_at(rest.rfind('=').unwrap_or(rest.len()));
     let name = Some(name.trim()).filter(|name| !name.is_empty())?;
 

@@ -83,7 +83,7 @@ pub(super) fn warnings(
 
     // Other forms of this flag fail without a CA. This one has always been accepted.
     let mut typed = line.typed.iter();
-    let is_typed = typed.any(|it| it.flag == TLS_CLIENT_AUTH && it.is_common());
+    let is_typed = typed.any(|given| given.flag == TLS_CLIENT_AUTH && given.is_common());
     let mut tls_listeners = flags.listen.iter().filter(|it| it.uses_tls);
     let lacks_ca = flags.tls_client_ca.is_empty()
         || tls_listeners.any(|it| line.tls_of(it.address).client_ca.is_none());
@@ -112,9 +112,9 @@ fn distrusted(
     listeners: &[ListenerConfig],
     upstream: Option<&UpstreamTls>,
 ) -> Vec<Warning> {
-    let clients = listeners.iter().filter_map(|it| {
-        let file = ForListener::of(&flags.tls_client_ca, it.listen.address).next()?;
-        let hints = distrusted_client_cas(it.tls.as_ref()?);
+    let clients = listeners.iter().filter_map(|listener| {
+        let file = ForListener::of(&flags.tls_client_ca, listener.listen.address).next()?;
+        let hints = distrusted_client_cas(listener.tls.as_ref()?);
         Some(((CLIENT_FILES.ca, file), hints))
     });
     let broker = flags.upstream_tls_ca.iter().filter_map(|file| {

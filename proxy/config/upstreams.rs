@@ -16,8 +16,11 @@ pub(super) fn warnings(listeners: &[ListenerConfig]) -> Vec<Warning> {
         let differ =
             |has: fn(&&ListenerConfig) -> bool| routes.iter().any(has) && !routes.iter().all(has);
         for (is_mixed, what) in [
-            (differ(|it| it.upstream_tls.is_some()), "TLS"),
-            (differ(|it| it.proxy_header.is_some()), "a PROXY header"),
+            (differ(|listener| listener.upstream_tls.is_some()), "TLS"),
+            (
+                differ(|listener| listener.proxy_header.is_some()),
+                "a PROXY header",
+            ),
         ] {
             let hint = format!(
                 "is reached both with and without {what}, but a broker's port usually takes only one of these; give each kind a port of its own"
@@ -26,7 +29,7 @@ pub(super) fn warnings(listeners: &[ListenerConfig]) -> Vec<Warning> {
         }
 
         // That is not certain, because a packet filter may send the connection elsewhere.
-        if let Some(route) = routes.iter().find(|it| may_loop(it, upstream)) {
+        if let Some(route) = routes.iter().find(|route| may_loop(route, upstream)) {
             let hint = format!(
                 "is this host's own address, so sizegate would connect to itself (--listen {}) in a loop; move the broker to another port",
                 route.listen

@@ -75,11 +75,12 @@ impl fmt::Display for Warning {
 
 /// Finds the warnings for valid flags, their limits, and the policy compiled from these.
 pub(super) fn find(line: &Invocation, rules: &Rules, policy: &Policy) -> Vec<Warning> {
-    let (flags, limits) = (&line.flags, &rules.spec);
+    let flags = &line.flags;
+    let limits = &rules.spec;
     let review = Review { flags, limits };
 
     let typed = line.typed.iter();
-    let spelt = typed.filter(|it| line.spelling(it.flag) == it.flag);
+    let spelt = typed.filter(|given| line.spelling(given.flag) == given.flag);
     let mut warnings = Vec::from_iter(spelt.filter_map(ambiguous));
     warnings.extend(rules.ambiguous.iter().cloned());
     warnings.extend(review.open_page());

@@ -66,7 +66,7 @@ impl Reloader {
                 let reloads: Vec<_> = clients.chain(upstream).collect();
                 let reload = limits
                     .as_mut()
-                    .map(|it| reload_limits(it, trigger, &shared));
+                    .map(|limits| reload_limits(limits, trigger, &shared));
                 (reloads, limits, reload)
             });
 
@@ -166,7 +166,8 @@ fn log_limits(
         LimitsReload::Reloaded { added, removed, .. } => {
             services.limits_reloaded();
             list_problems(&[]);
-            let (added, removed) = (listed(&added), listed(&removed));
+            let added = listed(&added);
+            let removed = listed(&removed);
             info!(%file, added, removed, "limits reloaded");
             Warning::log(limits.warnings());
             log_if_empty(limits);

@@ -115,7 +115,8 @@ async fn read_request(
     bytes: &mut Vec<u8>,
     negotiation: &mut Negotiation<'_>,
 ) -> Result<Result<Request, HandshakeRefusal>, Rejection> {
-    let (proxy, mut large_buffer) = (negotiation.peer, None);
+    let proxy = negotiation.peer;
+    let mut large_buffer = None;
     loop {
         let known = bytes.len();
         if known >= SMALL_REQUEST && large_buffer.is_none() {

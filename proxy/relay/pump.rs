@@ -404,7 +404,9 @@ impl<S: Socket> Pump<S> {
             self.handle(ClosingEvent::GateEnds(ending));
             // The client would otherwise continue to send messages, which are dropped.
             let forwarders = self.directions.both();
-            if forwarders.iter().all(|it| it.is_between_steps())
+            if forwarders
+                .iter()
+                .all(|forwarder| forwarder.is_between_steps())
                 && self.gate.info().is_done_with_client
                 && self.directions.shut(cx, Side::Client)
             {
@@ -420,7 +422,11 @@ impl<S: Socket> Pump<S> {
         }
 
         if self.closing.is_finishing_frames()
-            && self.directions.both().iter().all(|it| it.is_quiet())
+            && self
+                .directions
+                .both()
+                .iter()
+                .all(|forwarder| forwarder.is_quiet())
             && self.directions.unsent_to_broker(&self.closing) == 0
         {
             self.handle(ClosingEvent::NothingInFlight);
@@ -496,7 +502,7 @@ impl<S: Socket> Pump<S> {
 
         handshake.update(info.phase, has_spoken, self.closing.is_lingering());
         let pacer = self.directions.pacer();
-        if pacer.as_ref().is_some_and(|it| it.holds_names()) {
+        if pacer.as_ref().is_some_and(|pacer| pacer.holds_names()) {
             handshake.allow_eviction();
         }
 
@@ -599,7 +605,9 @@ impl<S: Socket> Pump<S> {
             return;
         };
 
-        let snapshots = self.directions.snapshots(|it| it.status().acknowledged);
+        let snapshots = self
+            .directions
+            .snapshots(|socket| socket.status().acknowledged);
         let findings = watch.look(
             &snapshots,
             self.gate.info().broker_patience,

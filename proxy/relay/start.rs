@@ -126,7 +126,8 @@ pub(super) async fn start_client(
             let attempt = || upstream::connect_as(&route, &origin, &tls, sizes);
             let connected =
                 dial_again(&context, &broker, waited, attempt, || route.timeout_error()).await?;
-            let (broker, entry) = (connected.stream, connected.entry.map(Box::new));
+            let broker = connected.stream;
+            let entry = connected.entry.map(Box::new);
             Ok(BrokerConnection { broker, entry })
         });
         match for_broker {
@@ -236,7 +237,7 @@ pub(super) async fn start_relay<'a, S: Socket + Send + 'a>(
     let greeted = shared
         .within_handshake(&mut handshake, pin!(first_bytes))
         .await;
-    let (protocol, gate) = match greeted.and_then(|it| it) {
+    let (protocol, gate) = match greeted.and_then(|inner| inner) {
         Ok(greeted) => greeted,
         Err(ending) => {
             match ending.reason {

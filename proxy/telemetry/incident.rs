@@ -57,7 +57,8 @@ impl Incident<'_> {
     /// Returns its kind and its main detail.
     pub(crate) fn log(self, fields: &ConnectionFields<'_>) -> (ProblemKind, String) {
         let fault = |kind, side: Side, error: &str| {
-            let (side, error) = (side.as_str(), &*bounded(error));
+            let side = side.as_str();
+            let error = &*bounded(error);
             connection_line!(warn, fields, side, error, what = in_json(error), "{kind}");
             (kind, format!("{side}: {error}"))
         };
@@ -78,9 +79,11 @@ impl Incident<'_> {
             Self::Malformed(side, error) => fault(ProblemKind::Malformed, side, error),
             Self::Tls(side, error) => fault(ProblemKind::Tls, side, &error.to_string()),
             Self::ControlOversize(excess @ ControlExcess { size, limit, .. }) => {
-                let (kind, rule, action) =
-                    (ProblemKind::ControlOversize, "--max-control-size", "close");
-                let (side, verdict) = (excess.side.as_str(), excess.verdict.as_str());
+                let kind = ProblemKind::ControlOversize;
+                let rule = "--max-control-size";
+                let action = "close";
+                let side = excess.side.as_str();
+                let verdict = excess.verdict.as_str();
                 connection_line!(
                     warn, fields, side, size, limit, rule, action, verdict, "{kind}"
                 );
@@ -112,7 +115,8 @@ impl Incident<'_> {
                 (kind, hint.to_owned())
             }
             Self::Login(why) => {
-                let (kind, error) = (ProblemKind::LoginRefused, why.to_string());
+                let kind = ProblemKind::LoginRefused;
+                let error = why.to_string();
                 connection_line!(warn, fields, rule = "--local-user", error, "{kind}");
                 (kind, error)
             }

@@ -90,8 +90,9 @@ impl MetricRegistry {
             rules: RuleMetrics::new(families.clone(), settings),
             started: SystemTime::now(),
             forwarded: Direction::ALL
-                .map(|it| families.forwarded.with_label_values(&[it.as_str()])),
-            lost: Direction::ALL.map(|it| families.lost.with_label_values(&[it.as_str()])),
+                .map(|direction| families.forwarded.with_label_values(&[direction.as_str()])),
+            lost: Direction::ALL
+                .map(|direction| families.lost.with_label_values(&[direction.as_str()])),
             certificates_reloaded: reloads.with_label_values(SUCCESS),
             certificates_not_reloaded: reloads.with_label_values(FAILURE),
             families,

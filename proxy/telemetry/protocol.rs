@@ -77,7 +77,7 @@ impl ProtocolMetrics {
                     families.messages.with_label_values(&labels)
                 })
             }),
-            sizes: Direction::ALL.map(|it| sizes.series(name, it.as_str())),
+            sizes: Direction::ALL.map(|direction| sizes.series(name, direction.as_str())),
             connections: families.connections.with_label_values(&[name]),
             active: families.active.with_label_values(&[name]),
             closed: endings()

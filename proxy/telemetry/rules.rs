@@ -110,10 +110,8 @@ impl RuleMetrics {
             };
 
             let period = since_start.as_secs() / u64::from(RULE_PERIOD);
-            let (key, age) = (
-                table.key_of(rule, note.direction),
-                table.period.saturating_sub(period),
-            );
+            let key = table.key_of(rule, note.direction);
+            let age = table.period.saturating_sub(period);
             if let Some(largest) = table
                 .sizes
                 .get_mut(&key)
@@ -146,14 +144,15 @@ impl RuleMetrics {
         let mut dated = std::mem::take(&mut table.dated);
         let names = policy
             .usage()
-            .map(|it| RuleName::of(&it.limit.rule).to_string());
+            .map(|usage| RuleName::of(&usage.limit.rule).to_string());
         table
             .dated
             .extend(names.filter_map(|name| dated.remove_entry(&name)));
 
         let mut earlier = std::mem::take(&mut table.sizes);
         for direction in Direction::ALL {
-            let mut rules = Vec::from_iter(policy.usage().filter(|it| it.direction == direction));
+            let mut rules =
+                Vec::from_iter(policy.usage().filter(|usage| usage.direction == direction));
             // The default comes last, and must not lose its series to the rules.
             rules.rotate_right(1);
             if rules.len() > 1 + MAX_RULES {

@@ -57,7 +57,8 @@ impl MemoryLimit {
 
     /// Passes on each change of the limit and reports each change of the shortage, for as long as the program runs.
     pub(crate) async fn run(self, services: Arc<Services>) {
-        let (memory, gauges) = (&services.memory, &services.metrics.families);
+        let memory = &services.memory;
+        let gauges = &services.metrics.families;
         memory.set_sizing_rule(self.cost, self.charged_buffers());
 
         let mut logged = Logged {
@@ -121,7 +122,8 @@ impl MemoryLimit {
         services: &Services,
         logged: &mut Logged,
     ) {
-        let (memory, gauges) = (&services.memory, &services.metrics.families);
+        let memory = &services.memory;
+        let gauges = &services.metrics.families;
         let level = match memory.pressure() {
             Pressure::Closing | Pressure::Critical => ShortageLevel::Closing,
             _ if room.is_full(self.cost) => ShortageLevel::NoClients,
@@ -140,17 +142,20 @@ impl MemoryLimit {
         problems.replace(SHORT, problem.into_iter());
 
         if level > logged.level || level < logged.level && logged.at.elapsed() > LOG_INTERVAL {
-            let (used_bytes, limit) = (memory.used(), limit.bytes);
+            let used_bytes = memory.used();
+            let limit = limit.bytes;
             if level == ShortageLevel::None {
                 info!(used_bytes, limit, "memory sufficient");
             } else {
-                let (level, hint) = (level as u8, hint());
+                let level = level as u8;
+                let hint = hint();
                 warn!(
                     level,
                     used_bytes, clients, fitting_clients, limit, hint, "{SHORT}"
                 );
             }
-            (logged.level, logged.at) = (level, Instant::now());
+            logged.level = level;
+            logged.at = Instant::now();
         }
     }
 }

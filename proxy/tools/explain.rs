@@ -21,12 +21,17 @@ use crate::names::without_signatures;
 /// The output for the words after `explain`.
 pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
     let known = cli::flags();
-    let (mut flags, mut selectors) = (Vec::<OsString>::new(), Vec::new());
-    let (mut is_running, mut listen, mut faults) = (false, None, Vec::new());
+    let mut flags = Vec::<OsString>::new();
+    let mut selectors = Vec::new();
+    let mut is_running = false;
+    let mut listen = None;
+    let mut faults = Vec::new();
     for word in words {
-        let is_value = flags
-            .last()
-            .is_some_and(|last| known.iter().any(|it| last == it.name && it.value.is_some()));
+        let is_value = flags.last().is_some_and(|last| {
+            known
+                .iter()
+                .any(|flag| last == flag.name && flag.value.is_some())
+        });
         match word.to_str().filter(|_| !is_value) {
             Some("-h" | "--help" | "help") => return Ok(EXPLAIN_HELP.to_owned()),
             Some(word) if word == RUNNING.name => is_running = true,
@@ -63,11 +68,13 @@ pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
 
     let message = Message::parse(&text).map_err(|fault| {
         let meant = corrected(&text, "KEY");
-        faults.push(match meant.map(|it| Message::parse(&it).map(|_| it)) {
-            Some(Err(other)) => format!("explain: {other}; {EXAMPLE}"),
-            Some(Ok(meant)) => format!("explain: {fault}; write {}", cli::quoted(&meant)),
-            None => format!("explain: {fault}; {EXAMPLE}"),
-        });
+        faults.push(
+            match meant.map(|text| Message::parse(&text).map(|_| text)) {
+                Some(Err(other)) => format!("explain: {other}; {EXAMPLE}"),
+                Some(Ok(meant)) => format!("explain: {fault}; write {}", cli::quoted(&meant)),
+                None => format!("explain: {fault}; {EXAMPLE}"),
+            },
+        );
     });
     let (Ok(message), []) = (message, &faults[..]) else {
         return Err(EarlyExit::usage(faults));
@@ -108,10 +115,11 @@ struct Message(BTreeMap<&'static str, String>);
 
 impl Message {
     fn parse(text: &str) -> Result<Self, String> {
-        let (mut names, mut last) = (BTreeMap::<_, String>::new(), "");
+        let mut names = BTreeMap::<_, String>::new();
+        let mut last = "";
         for part in text.split(',') {
             let (kind, name) = part.split_once(':').unwrap_or_default();
-            if let Some(kind) = SELECTORS.into_iter().find(|&it| it == kind.trim()) {
+            if let Some(kind) = SELECTORS.into_iter().find(|&known| known == kind.trim()) {
                 if names.insert(kind, name.trim().to_owned()).is_some() {
                     return Err(format!("`{kind}:` appears twice"));
                 }
@@ -320,7 +328,9 @@ fn other_lines<'a>(rules: impl Iterator<Item = (&'a str, &'a str)> + Clone) -> S
         .count()
         <= MAX_UNMATCHED;
 
-    let (mut lines, mut undecided, mut mismatches) = (Vec::new(), BTreeMap::<_, usize>::new(), 0);
+    let mut lines = Vec::new();
+    let mut undecided = BTreeMap::<_, usize>::new();
+    let mut mismatches = 0;
     for (rule, reason) in rules {
         match Relevance::of(reason) {
             Relevance::Undecided if !are_few => *undecided.entry(reason).or_default() += 1,

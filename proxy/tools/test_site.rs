@@ -46,7 +46,8 @@ impl TestSite {
     ) {
         let mut fields = fields_of("");
         let who = &mut fields.identity;
-        [who.vhost, who.user, who.client] = names.map(|it| Some(it).filter(|it| !it.is_empty()));
+        [who.vhost, who.user, who.client] =
+            names.map(|name| Some(name).filter(|name| !name.is_empty()));
         let Node(facts) = &self.node;
         let limits = &facts
             .services

@@ -164,12 +164,13 @@ impl SizeClass {
 
     /// Adds the messages of another class. Returns whether one of them is the largest so far.
     pub(super) fn add(&mut self, other: &Self) -> bool {
-        let (known, address) = (&self.largest.address, &other.largest.address);
+        let known = &self.largest.address;
+        let address = &other.largest.address;
         if known != address || other.prefix.is_some() {
             let [own, theirs] = [(&self.prefix, known), (&other.prefix, address)]
                 .map(|(prefix, address)| words(prefix.as_ref().unwrap_or(address)));
             let common = own.zip(theirs).take_while(|(a, b)| a == b);
-            self.prefix = Some(common.flat_map(|(it, _)| [it.0, it.1]).collect());
+            self.prefix = Some(common.flat_map(|(pair, _)| [pair.0, pair.1]).collect());
             self.has_several_shapes = self.has_several_shapes
                 || other.has_several_shapes
                 || shape(known) != shape(address);

@@ -160,7 +160,8 @@ impl SizeClasses {
             let Some(name) = detail.hash(&class, &self.hasher) else {
                 continue;
             };
-            let (note, limit) = (&class.largest, limit_for(&class));
+            let note = &class.largest;
+            let limit = limit_for(&class);
             let key = self
                 .hasher
                 .hash_one((name, limit, note.verdict, note.syntax));

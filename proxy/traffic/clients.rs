@@ -248,7 +248,8 @@ impl ListedClients {
             return self.known(listed.index);
         }
 
-        let (mut index, mut handicap) = (list.len(), Weight::default());
+        let mut index = list.len();
+        let mut handicap = Weight::default();
         if index >= MOST_CLIENTS {
             let Some((leaving, earned)) = self.giving_way(&list, turn) else {
                 return KnownCounters::None;

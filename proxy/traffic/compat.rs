@@ -48,7 +48,9 @@ impl Traffic {
 
 /// The sample for a report, which lacks the limit. It is looked up again.
 fn sample_of(large: &LargeMessage, limits: Option<&Limits>) -> SampledMessage {
-    let (direction, size, address) = (large.direction, large.size, large.address.as_bytes());
+    let direction = large.direction;
+    let size = large.size;
+    let address = large.address.as_bytes();
     let Some(limits) = limits else {
         return SampledMessage {
             direction,

@@ -72,7 +72,8 @@ impl Traffic {
         fields: &ConnectionFields<'_>,
         sample: SampledMessage,
     ) -> Arc<Note> {
-        let (direction, size) = (sample.direction, sample.size);
+        let direction = sample.direction;
+        let size = sample.size;
         let is_under_default = sample.set_by == SetBy::Default;
         let note = Arc::new(Note {
             broker_limit: connection.broker_limit(),

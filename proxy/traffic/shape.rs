@@ -71,11 +71,14 @@ pub(crate) fn stem(word: &str) -> Option<&str> {
     );
     let digits = rest.bytes().filter(u8::is_ascii_digit).count();
     let is_numbered = digits == rest.len() && digits > 0;
-    let is_hex = |text: &str| text.bytes().all(|it| it.is_ascii_hexdigit() || it == b'-');
+    let is_hex = |text: &str| {
+        text.bytes()
+            .all(|byte| byte.is_ascii_hexdigit() || byte == b'-')
+    };
     let ends_in_id = word
         .rsplit(['-', '_'])
         .next()
-        .is_some_and(|it| it.len() > 5 && is_hex(it));
+        .is_some_and(|end| end.len() > 5 && is_hex(end));
     let capitals = word.bytes().filter(u8::is_ascii_uppercase).count();
     let is_random = word.len() > 15 && (word.len() / 4..word.len() * 3 / 4).contains(&capitals);
     let has_number =

@@ -107,7 +107,8 @@ impl ListedUsers {
     /// Records a message of a connection, and lets it share the counters of its user.
     pub(super) fn note(&mut self, note: &Arc<Note>, counters: &mut UserCounters) {
         let name = note.client.user.as_deref().unwrap_or_default();
-        let (own, period) = (counters.0.get_or_insert_default(), self.periods + 1);
+        let own = counters.0.get_or_insert_default();
+        let period = self.periods + 1;
         let has_waited = own.has_waited();
         let is_shared = self
             .row(name)
@@ -122,7 +123,13 @@ impl ListedUsers {
             self.row(name).is_none() && may_cover(self.missed_at, self.minute).day;
         let minute = self.minute.max(1);
         if !self.largest.contains_key(name) {
-            let sizes = Direction::ALL.map(|it| if it == note.direction { note.size } else { 0 });
+            let sizes = Direction::ALL.map(|direction| {
+                if direction == note.direction {
+                    note.size
+                } else {
+                    0
+                }
+            });
             // A message is counted with its last byte, which may come after its sample.
             let bytes = further.bytes.max(plausible(note.size));
             self.find_row(name, sizes, Load { bytes, ..further });

@@ -22,13 +22,16 @@ pub(super) async fn first_connected<T, F: Future<Output = Result<T, ConnectError
 ) -> Result<T, ConnectError> {
     // A whole family may be silent, so the other family gets the second attempt.
     if let Some((first, rest)) = addresses.split_first_mut()
-        && let Some(other) = rest.iter().position(|it| it.is_ipv4() != first.is_ipv4())
+        && let Some(other) = rest
+            .iter()
+            .position(|address| address.is_ipv4() != first.is_ipv4())
     {
         rest.rotate_left(other);
     }
 
     let mut untried = addresses.into_iter();
-    let (mut running, mut failed) = (Vec::new(), VecDeque::new());
+    let mut running = Vec::new();
+    let mut failed = VecDeque::new();
     let mut cause = ConnectError::Resolve(io::ErrorKind::NotFound.into());
     let mut next = untried.next();
 

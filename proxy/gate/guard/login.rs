@@ -196,7 +196,12 @@ impl Guard {
         let is_local = login
             .names()
             .chain(certified)
-            .chain(login.token.iter().filter_map(|it| it.subject.as_deref()))
+            .chain(
+                login
+                    .token
+                    .iter()
+                    .filter_map(|token| token.subject.as_deref()),
+            )
             .any(|name| policy.is_local_user(name));
 
         if matches!(login.kind, LoginKind::External | LoginKind::Unreadable) && !is_by_certificate {

@@ -44,7 +44,7 @@ impl Token {
             .find_map(|claims| {
                 ["sub", "client_id"]
                     .iter()
-                    .find_map(|it| claims.get(it)?.as_str().map(Into::into))
+                    .find_map(|claim| claims.get(claim)?.as_str().map(Into::into))
             });
 
         Some(Self {

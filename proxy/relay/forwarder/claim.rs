@@ -94,7 +94,8 @@ impl Claim {
         };
 
         if let Some(precedence) = precedence {
-            let (permit, since) = (permits.request(precedence, fit), Instant::now());
+            let permit = permits.request(precedence, fit);
+            let since = Instant::now();
             self.set(ClaimState::Waiting { permit, since });
         }
 
@@ -122,10 +123,8 @@ impl Claim {
         memory: &Memory,
         now: Instant,
     ) -> Option<Instant> {
-        let (is_large, is_blocked) = (
-            records.run() > MAX_WITHOUT_PERMIT.into(),
-            awaits == Awaited::Sink,
-        );
+        let is_large = records.run() > MAX_WITHOUT_PERMIT.into();
+        let is_blocked = awaits == Awaited::Sink;
         // At the end of a time slice, a socket is pending although it has input.
         let is_drained = awaits == Awaited::Input && has_budget_remaining();
 

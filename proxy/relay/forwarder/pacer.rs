@@ -74,7 +74,8 @@ impl Pacer {
     ) {
         let policy = &shared.settings().policy;
         if (pacer.is_some() || policy.quotas().is_some()) && gate.quota_names().is_some() {
-            let (usage, max_hold) = (&shared.services.quotas, shared.flags.connect_timeout);
+            let usage = &shared.services.quotas;
+            let max_hold = shared.flags.connect_timeout;
             let new = || {
                 Box::new(Self {
                     tenant: Tenant::new(usage, Arc::clone(policy), connection, max_hold),
@@ -135,7 +136,8 @@ impl Pacer {
             return GateInput::Step(step);
         }
 
-        (self.role, self.passed) = (None, Passed::read(meter, gate));
+        self.role = None;
+        self.passed = Passed::read(meter, gate);
         if input.is_empty() {
             return GateInput::Bytes(0);
         }
@@ -174,7 +176,8 @@ impl Pacer {
         meter: &Meter,
         inject: &mut Vec<u8>,
     ) -> Step {
-        let (role, before) = (self.role, self.passed);
+        let role = self.role;
+        let before = self.passed;
         let has_begun = !matches!(step, Step::More(_) | Step::Wait | Step::End(_));
         if has_begun && role == Some(FrameRole::Message) {
             self.tenant.throttle().begun();

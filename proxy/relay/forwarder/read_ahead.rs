@@ -91,8 +91,11 @@ impl ReadAhead {
 
     /// Looks at the new frames, and moves pings and acknowledgements to `front`.
     pub(super) fn scan(&mut self, gate: &dyn RelayGate, front: &mut Buffer) -> AheadFindings {
-        let (bytes, mut at) = (self.buffer.bytes(), self.scanned);
-        let (mut frames, mut has_left, mut has_cancelled) = (Vec::new(), false, false);
+        let bytes = self.buffer.bytes();
+        let mut at = self.scanned;
+        let mut frames = Vec::new();
+        let mut has_left = false;
+        let mut has_cancelled = false;
 
         while let Some(rest) = bytes.get(at..)
             && let Outline::Frame(len, role) = gate.outline(rest)

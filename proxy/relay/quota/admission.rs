@@ -239,7 +239,8 @@ impl Admission {
 
         // A client whose new connection replaces its old one needs only one place for both.
         let holder = self.usage.holder(&names);
-        let (mut places, mut exceeded) = (Vec::new(), None);
+        let mut places = Vec::new();
+        let mut exceeded = None;
         for (quota, owner) in limits {
             let requested = self.usage.places.request(PlaceRequest {
                 owner,
@@ -262,7 +263,9 @@ impl Admission {
 
         self.expects_rates = !rates.is_empty();
         let rates = match standing {
-            Standing::Accepted => Rates::new(rates.into_iter().map(|it| self.rate(it)).collect()),
+            Standing::Accepted => {
+                Rates::new(rates.into_iter().map(|share| self.rate(share)).collect())
+            }
             // Anybody can send a name, so its owner is charged nothing until the broker has accepted it.
             Standing::Unnamed | Standing::Claimed => Rates::default(),
         };

@@ -56,7 +56,7 @@ impl QuotaUsage {
         }
 
         let pooled = names.by_token.iter().map(|(who, pool)| (who, Some(pool)));
-        let by_user = |it: &_| matches!(it, Selector::User(_) | Selector::Group(_));
+        let by_user = |selector: &_| matches!(selector, Selector::User(_) | Selector::Group(_));
 
         let mut shares = Vec::new();
         let readings = names.identities.iter().map(|who| (who, None)).chain(pooled);

@@ -220,7 +220,9 @@ impl ConnectionRecord {
                 // a client with an open and a close.
                 let info = gate.info();
                 self.details.is_accepted |= !matches!(login.outcome, LoginOutcome::Refused(_))
-                    && info.closed_by.is_none_or(|it| it.side == Side::Client);
+                    && info
+                        .closed_by
+                        .is_none_or(|closer| closer.side == Side::Client);
 
                 let fields = self.details.fields(Some(gate));
                 if let Some(limits) = gate.limits().filter(|_| fields.is_accepted) {
@@ -236,7 +238,10 @@ impl ConnectionRecord {
             }
             GateEvent::BrokerLimit(ref limit) if limit.sign == LimitSign::Advertised => {
                 let address = limit.address.as_deref().unwrap_or_default().as_bytes();
-                if gate.limits().is_some_and(|it| !is_management(it, address)) {
+                if gate
+                    .limits()
+                    .is_some_and(|limits| !is_management(limits, address))
+                {
                     self.traffic.broker_has_named(limit.size);
                 }
             }
@@ -291,8 +296,10 @@ impl ConnectionRecord {
         lost: u64,
         gate: &dyn RelayGate,
     ) {
-        let (services, fields) = (&self.services, &self.details.fields(Some(gate)));
-        let (broker, reason) = (&mut self.broker, ending.reason);
+        let services = &self.services;
+        let fields = &self.details.fields(Some(gate));
+        let broker = &mut self.broker;
+        let reason = ending.reason;
         broker.check_answer(first_bytes, ending, services, fields);
 
         // RabbitMQ explains a wrong password only to the libraries that ask for that.

@@ -83,7 +83,7 @@ impl Shutdown {
             DrainStep::AwaitResult => {
                 parts.gate.shut_down(ShutdownCommand::SkipFurtherJobs);
                 let client = parts.directions.socket(Side::Client);
-                let round_trip = client.map_or(Duration::ZERO, |it| it.status().round_trip);
+                let round_trip = client.map_or(Duration::ZERO, |socket| socket.status().round_trip);
                 let time = Instant::now() + result_wait(round_trip);
                 parts.timers.set_at_latest(Deadline::DrainReached, time);
             }

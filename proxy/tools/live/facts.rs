@@ -63,7 +63,8 @@ impl Facts {
 
     fn observe(&self, policy: &Arc<Policy>) -> Observed {
         let traffic = &self.services.traffic;
-        let (brokers, reloads) = (&self.services.brokers, traffic.reloads());
+        let brokers = &self.services.brokers;
+        let reloads = traffic.reloads();
         let classes = brokers.share_limits(traffic.size_classes());
         let job_copies = brokers.share_limits(traffic.job_copies());
         let problems = self.problems(&RuleUse::new(classes.iter().chain(&job_copies), policy));
@@ -132,18 +133,18 @@ impl Facts {
     fn rules(&self, policy: &Policy) -> (Vec<RuleReport>, usize) {
         let volume = |Volume { messages, bytes }| VolumeReport { messages, bytes };
         let dated = self.services.dated_sizes();
-        let size_rule = |it: RuleUsage<'_>| RuleReport {
-            rule: it.limit.rule.to_string(),
+        let size_rule = |usage: RuleUsage<'_>| RuleReport {
+            rule: usage.limit.rule.to_string(),
             kind: "size".to_owned(),
-            direction: it.direction.as_str().to_owned(),
-            limit: it.limit.size.0,
-            has_applied: it.has_applied,
-            largest: policy.largest_passed(it.direction, &it.limit.rule),
-            refused: volume(it.refused),
-            would_refuse: volume(it.would_refuse),
+            direction: usage.direction.as_str().to_owned(),
+            limit: usage.limit.size.0,
+            has_applied: usage.has_applied,
+            largest: policy.largest_passed(usage.direction, &usage.limit.rule),
+            refused: volume(usage.refused),
+            would_refuse: volume(usage.would_refuse),
             sizes: dated
-                .get(&RuleName::of(&it.limit.rule).to_string())
-                .filter(|_| it.has_applied)
+                .get(&RuleName::of(&usage.limit.rule).to_string())
+                .filter(|_| usage.has_applied)
                 .cloned()
                 .unwrap_or_default(),
             ..RuleReport::default()
@@ -165,8 +166,10 @@ impl Facts {
         let mut rules = Vec::new();
         for is_exceeded in [true, false] {
             let has_excess =
-                |it: &RuleUsage<'_>| it.refused.messages + it.would_refuse.messages > 0;
-            let sizes = policy.usage().filter(|it| has_excess(it) == is_exceeded);
+                |usage: &RuleUsage<'_>| usage.refused.messages + usage.would_refuse.messages > 0;
+            let sizes = policy
+                .usage()
+                .filter(|usage| has_excess(usage) == is_exceeded);
             let quotas = quotas().filter_map(|(quota, has_applied)| {
                 let throttled = events
                     .get(&without_signatures(&quota.rule))

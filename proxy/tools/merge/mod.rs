@@ -33,7 +33,7 @@ pub(crate) struct Merged {
 /// Merges files; `None` if none of them has a flag.
 pub(crate) fn merge(paths: &[PathBuf]) -> Result<Option<Merged>, EarlyExit> {
     let mut problems = Vec::new();
-    let mut files = Vec::from_iter(paths.iter().map(|it| File::read(it, &mut problems)));
+    let mut files = Vec::from_iter(paths.iter().map(|path| File::read(path, &mut problems)));
     let mut remarks = Vec::from_iter(files.iter().filter_map(File::warning));
     // A node without a file and without traffic must not lift the limits of all others.
     files.retain(|it| !it.draft.lines.is_empty());
@@ -116,10 +116,12 @@ fn rule_lines(files: &[File<'_>]) -> (Vec<Line>, Vec<String>) {
     );
     let differences = differences(&lists, &union);
 
-    let (differences, mut lines) = (differences.as_deref(), Vec::new());
+    let differences = differences.as_deref();
+    let mut lines = Vec::new();
     let mut previous = Origin::List;
     for (index, united) in union.iter().enumerate() {
-        let (selectors, size) = (united.rule.selectors(), united.rule.limit().size.0);
+        let selectors = united.rule.selectors();
+        let size = united.rule.limit().size.0;
         let mut line = match written.remove(selectors) {
             Some(known) => known.finish(size),
             None => Line::new(selectors, size),
@@ -129,7 +131,7 @@ fn rule_lines(files: &[File<'_>]) -> (Vec<Line>, Vec<String>) {
         }
         // An added rule stands apart with its comments, so that an operator can delete them together.
         let stands_apart = [previous, united.origin].contains(&Origin::Overlap);
-        if stands_apart && line.above.first().is_none_or(|it| !it.is_empty()) {
+        if stands_apart && line.above.first().is_none_or(|comment| !comment.is_empty()) {
             line.above.insert(0, String::new());
         }
 
@@ -356,7 +358,8 @@ fn settings_of(rules: &Rules, groups: &[String]) -> HashMap<String, Vec<Setting>
 
 /// The settings for which two files have different values.
 fn conflicts(files: &[File<'_>]) -> BTreeSet<String> {
-    let (mut known, mut faults) = (HashMap::new(), BTreeSet::new());
+    let mut known = HashMap::new();
+    let mut faults = BTreeSet::new();
     for file in files {
         // The absence of this flag counts too: one node's dry run must not end the enforcement on all.
         let mut own = BTreeMap::from([("--dry-run".to_owned(), (BTreeSet::new(), "no --dry-run"))]);

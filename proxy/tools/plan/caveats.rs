@@ -118,18 +118,19 @@ fn about_workers(change: &Change, observed: &Observed) -> Vec<String> {
 }
 
 fn about_broker(change: &Change, observed: &Observed) -> Vec<String> {
-    let (mut notes, mut named) = (Vec::new(), HashSet::new());
+    let mut notes = Vec::new();
+    let mut named = HashSet::new();
     let rules = RuleUse::new(
         observed.classes.iter().chain(&observed.job_copies),
         change.then.judge.policy(),
     );
-    let subscribers = observed
-        .deliveries
-        .iter()
-        .filter(|it| it.largest.syntax == AddressSyntax::Topic && it.broker_limit.is_some());
+    let subscribers = observed.deliveries.iter().filter(|class| {
+        class.largest.syntax == AddressSyntax::Topic && class.broker_limit.is_some()
+    });
 
     for class in observed.classes.iter().chain(subscribers) {
-        let (note, own) = (&class.largest, change.then.send_limit(&class.largest));
+        let note = &class.largest;
+        let own = change.then.send_limit(&class.largest);
         let Some(size) = class.broker_limit else {
             let is_new = || change.now.send_limit(note).size != own.size;
             notes.extend(
@@ -142,7 +143,8 @@ fn about_broker(change: &Change, observed: &Observed) -> Vec<String> {
             && !own.allows(note.size)
             && note.verdict != VerdictKind::Denied
         {
-            let (sent, address) = (bytes(note.size), &note.address);
+            let sent = bytes(note.size);
+            let address = &note.address;
             notes.push(format!("{sent} to {address} do not pass today either, because the broker has named a limit of {size} bytes."));
         }
 
@@ -153,8 +155,9 @@ fn about_broker(change: &Change, observed: &Observed) -> Vec<String> {
         for Limit { rule, .. } in [&own]
             .into_iter()
             .chain(others)
-            .filter(|it| {
-                it.size.0 > size && !rules.serves_others(&it.rule, None, protocol_of(note.syntax))
+            .filter(|limit| {
+                limit.size.0 > size
+                    && !rules.serves_others(&limit.rule, None, protocol_of(note.syntax))
             })
             .take(MAX_ABOVE_BROKER)
         {
@@ -174,15 +177,15 @@ fn about_flags(change: &Change, observed: &[&Observed]) -> impl Iterator<Item = 
     let has_problem = |kind| {
         observed
             .iter()
-            .flat_map(|it| &it.problems)
-            .any(|it| it.is(&kind))
+            .flat_map(|process| &process.problems)
+            .any(|problem| problem.is(&kind))
     };
 
     let notes = [
         (
             observed
                 .iter()
-                .any(|it| it.has_only_peaks && it.window.is_some()),
+                .any(|process| process.has_only_peaks && process.window.is_some()),
             UNDATED,
         ),
         (

@@ -54,7 +54,7 @@ impl Change {
             return Err(unusable(fault));
         }
         let now = CompiledLimits::new(&line, &Ok(file.clone().unwrap_or_default()))
-            .map_err(|it| unusable(&it))?;
+            .map_err(|error| unusable(&error))?;
 
         let replaces_flags = file.is_none()
             && new
@@ -67,7 +67,12 @@ impl Change {
                     .split_once('=')
                     .is_some_and(|(flag, _)| SEND_LIMITS.contains(&flag))
         };
-        let (mut line, _) = cli::read(flags.iter().filter(|it| !is_replaced(it)).map(Into::into));
+        let (mut line, _) = cli::read(
+            flags
+                .iter()
+                .filter(|flag| !is_replaced(flag))
+                .map(Into::into),
+        );
         line.flags.limits_file = Some(new.path.to_owned());
         // The names in the notes have no signatures either.
         let text = new.text.clone().map(|text| {

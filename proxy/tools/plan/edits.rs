@@ -66,7 +66,7 @@ fn values(limits: &CompiledLimits) -> BTreeMap<String, BTreeSet<String>> {
     let mut size_flags = BTreeSet::new();
     for rule in Direction::ALL
         .into_iter()
-        .flat_map(|it| limits.rules.of(it))
+        .flat_map(|direction| limits.rules.of(direction))
     {
         let (RuleName::Default(flag) | RuleName::Rule { flag, .. } | RuleName::Other(flag)) =
             RuleName::of(&rule.limit().rule);

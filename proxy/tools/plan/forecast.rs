@@ -123,8 +123,8 @@ impl<'a> Forecast<'a> {
         let clients = || {
             processes
                 .iter()
-                .flat_map(|it| it.observed.notes())
-                .map(|it| &it.client)
+                .flat_map(|process| process.observed.notes())
+                .map(|note| &note.client)
         };
         let sources = processes.iter().map(|it| &it.source);
         let mut forecast = Self {
@@ -139,11 +139,12 @@ impl<'a> Forecast<'a> {
         let matched = forecast.judge_listed(&groups);
         forecast.judge_hidden(&groups, &matched);
 
-        let sent = Vec::from_iter(processes.iter().flat_map(|it| {
-            it.observed
+        let sent = Vec::from_iter(processes.iter().flat_map(|process| {
+            process
+                .observed
                 .classes
                 .iter()
-                .chain(&it.observed.earlier_classes)
+                .chain(&process.observed.earlier_classes)
         }));
         for group in &groups {
             forecast.describe(group, &sent);
@@ -215,7 +216,8 @@ impl<'a> Forecast<'a> {
 
     fn judge_hidden(&mut self, groups: &[NodeGroup<'_>], matched: &HashSet<Arc<str>>) {
         let refusing = HashSet::<&str>::from_iter(self.newly_refused.iter().map(|row| &*row.rule));
-        let (mut doubts, mut reaches) = (Doubts::new(), BTreeMap::<_, Vec<_>>::new());
+        let mut doubts = Doubts::new();
+        let mut reaches = BTreeMap::<_, Vec<_>>::new();
         for group @ NodeGroup { change, observed } in groups {
             for direction in Direction::ALL {
                 let comparison = compare(&change.now, &change.then, direction);
@@ -223,7 +225,7 @@ impl<'a> Forecast<'a> {
                     .extend(comparison.is_reordered().then(Edit::of_order));
                 let notes = observed
                     .iter()
-                    .flat_map(|it| listed(it))
+                    .flat_map(|process| listed(process))
                     .map(|(note, _)| note);
                 outranked::find(
                     change,
@@ -237,7 +239,11 @@ impl<'a> Forecast<'a> {
                 rules.retain(|it| !matched.contains(&it.limit().rule));
                 for observed in observed {
                     let hidden = HiddenMessages::new(observed, direction, change);
-                    hidden.doubt(&comparison, |it| !refusing.contains(&*it.rule), &mut doubts);
+                    hidden.doubt(
+                        &comparison,
+                        |limit| !refusing.contains(&*limit.rule),
+                        &mut doubts,
+                    );
                     for (rule, reach) in rules.iter().zip(hidden.reach(&comparison, &rules)) {
                         reaches
                             .entry(rule.limit().rule.to_string())
@@ -289,7 +295,7 @@ impl<'a> Forecast<'a> {
             .extend(caveats::about_counting(change).map(String::from));
         for class in observed
             .iter()
-            .flat_map(|it| only_delivered(&it.deliveries, sent))
+            .flat_map(|process| only_delivered(&process.deliveries, sent))
         {
             let rule = change.then.send_limit(&class.largest).rule;
             self.unmatched_rules.remove(&*rule);
@@ -318,7 +324,8 @@ impl<'a> Forecast<'a> {
         observed: &Observed,
         change: &Change,
     ) -> Arc<str> {
-        let (size, then) = (note.counted_size(), change.then.judge.limit(note));
+        let size = note.counted_size();
+        let then = change.then.judge.limit(note);
         // Most notes have passed, and are far below their new limit.
         let is_current = note.reloads == observed.reloads;
         if is_current && note.applied().allows(size) && !is_near(size, then.size.0) {
@@ -328,7 +335,7 @@ impl<'a> Forecast<'a> {
         let now = (!change.now.is_dry_run()).then(|| change.now.judge.limit(note));
         let row = || Row::new(note, last_seen, now.as_ref(), &then);
         match (
-            now.as_ref().is_none_or(|it| it.allows(size)),
+            now.as_ref().is_none_or(|limit| limit.allows(size)),
             then.allows(size),
         ) {
             (true, false) if then.allows(accepted_size(note, observed)) => {}
@@ -389,9 +396,9 @@ fn new_rules<'g>(
     );
     let applied = observed
         .iter()
-        .flat_map(|it| &it.rules)
-        .filter(|it| it.has_applied);
-    let applied = HashSet::<RuleName<'_>>::from_iter(applied.map(|it| RuleName::of(&it.rule)));
+        .flat_map(|process| &process.rules)
+        .filter(|rule| rule.has_applied);
+    let applied = HashSet::<RuleName<'_>>::from_iter(applied.map(|rule| RuleName::of(&rule.rule)));
 
     let is_new = |text: &str| !in_force.contains(text) && !applied.contains(&RuleName::of(text));
     Vec::from_iter(

@@ -96,8 +96,9 @@ impl<'a> HiddenMessages<'a> {
                 .of(self.direction)
                 .iter()
                 .take_while(|_| then.is_dry_run());
-            let tried = HashSet::<_>::from_iter(tried.map(|it| RuleName::of(&it.limit().rule)));
-            let is_open = |it: &Limit| is_open(it) && !tried.contains(&RuleName::of(&it.rule));
+            let tried = HashSet::<_>::from_iter(tried.map(|rule| RuleName::of(&rule.limit().rule)));
+            let is_open =
+                |limit: &Limit| is_open(limit) && !tried.contains(&RuleName::of(&limit.rule));
             let classes = Vec::from_iter(self.classes().filter(had_no_limit));
             self.doubt_classes(
                 &compare(&CompiledLimits::none(), then, self.direction),
@@ -119,9 +120,9 @@ impl<'a> HiddenMessages<'a> {
         let suspects = LazyCell::new(|| {
             let is_affected = |peak: &&Peak| {
                 let note = &peak.largest.note;
-                self.anything_of(note).any(|it| {
+                self.anything_of(note).any(|messages| {
                     !comparison
-                        .lowerings(&it, [0, note.size], is_open)
+                        .lowerings(&messages, [0, note.size], is_open)
                         .is_empty()
                 })
             };
@@ -131,8 +132,8 @@ impl<'a> HiddenMessages<'a> {
 
         for class in classes {
             let lowerings = |messages: &PartlyKnown<'_>, largest, doubts: &Doubts| {
-                let is_new = |it: &Limit| {
-                    doubts.len() < MAX_DOUBTS && is_open(it) && !doubts.contains_key(&it.rule)
+                let is_new = |limit: &Limit| {
+                    doubts.len() < MAX_DOUBTS && is_open(limit) && !doubts.contains_key(&limit.rule)
                 };
                 comparison.lowerings(messages, [class.smallest, largest], is_new)
             };
@@ -196,7 +197,7 @@ impl<'a> HiddenMessages<'a> {
                     .iter()
                     .copied()
                     .zip(&mut matches)
-                    .filter(|(_, it)| !**it)
+                    .filter(|(_, is_matched)| !**is_matched)
                     .unzip();
                 for (reach, flag) in comparison
                     .reach(open.into_iter(), &messages)
@@ -212,13 +213,13 @@ impl<'a> HiddenMessages<'a> {
         let in_class = matching(&mut self.classes().map(|class| self.messages_of(class)));
         let of_client = match self.all_clients() {
             Some(clients) if in_class.contains(&true) => {
-                matching(&mut clients.flat_map(|it| self.anything_of(&it.largest.note)))
+                matching(&mut clients.flat_map(|class| self.anything_of(&class.largest.note)))
             }
             _ => in_class.clone(),
         };
         let both = in_class.into_iter().zip(of_client);
-        let mut found = Vec::from_iter(both.map(|it| {
-            if it == (true, true) {
+        let mut found = Vec::from_iter(both.map(|pair| {
+            if pair == (true, true) {
                 Reach::Unknown
             } else {
                 Reach::Unmatched
@@ -228,15 +229,15 @@ impl<'a> HiddenMessages<'a> {
         for note in self
             .observed
             .notes()
-            .chain(self.classes().map(|it| &it.largest))
-            .filter(|it| it.direction == self.direction)
+            .chain(self.classes().map(|class| &class.largest))
+            .filter(|note| note.direction == self.direction)
         {
             let open = rules
                 .iter()
                 .copied()
                 .zip(&mut found)
                 .take(MAX_RANKED)
-                .filter(|(_, it)| **it == Reach::Unknown);
+                .filter(|(_, reach)| **reach == Reach::Unknown);
             let (open, results): (Vec<&Rule>, Vec<_>) = open.unzip();
             for (reach, result) in comparison
                 .reach(open.into_iter(), &noted(note))
@@ -413,7 +414,8 @@ fn pattern_of(class: &SizeClass) -> Option<AddressPattern> {
 
 /// Why it is unknown whether a lower limit refuses one of these messages.
 fn reason(lowering: &Lowering<'_>, class: &SizeClass, messages: &PartlyKnown<'_>) -> String {
-    let (cause, hidden) = (RuleName::of(&lowering.cause.rule), messages.hidden);
+    let cause = RuleName::of(&lowering.cause.rule);
+    let hidden = messages.hidden;
     let (RuleName::Default(name)
     | RuleName::Other(name)
     | RuleName::Rule {

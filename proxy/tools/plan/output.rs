@@ -24,11 +24,11 @@ pub(super) fn text(forecast: &Forecast<'_>) -> String {
                 rules.map(|it| [it.clone()]),
             ))
         };
-        let notes = forecast.notes.iter().filter(|it| {
-            !forecast.warnings.contains(it.as_str())
-                && !forecast.doubts.contains(*it)
-                && forecast.short_watch.as_ref() != Some(it)
-                && forecast.missing_state.as_ref() != Some(it)
+        let notes = forecast.notes.iter().filter(|note| {
+            !forecast.warnings.contains(note.as_str())
+                && !forecast.doubts.contains(*note)
+                && forecast.short_watch.as_ref() != Some(note)
+                && forecast.missing_state.as_ref() != Some(note)
         });
 
         parts.extend([
@@ -154,7 +154,8 @@ fn rows(forecast: &Forecast<'_>, title: &str, rows: &[Row<'_>]) -> Vec<String> {
         by_rule.entry(&row.rule).or_default().push((position, row));
     }
 
-    let (mut shown, mut counts) = (BTreeMap::new(), Vec::new());
+    let mut shown = BTreeMap::new();
+    let mut counts = Vec::new();
     for (rule, mut rows) in by_rule {
         if rows.len() > MAX_FOR_RULE {
             // The many addresses of one user must not hide the other users.
@@ -164,7 +165,8 @@ fn rows(forecast: &Forecast<'_>, title: &str, rows: &[Row<'_>]) -> Vec<String> {
                 rows.iter()
                     .map(|(_, row)| (row.vhost, row.user, row.client, row.peer)),
             );
-            let (more, clients) = (rows.len() - MAX_EXAMPLES, counted(clients.len(), "client"));
+            let more = rows.len() - MAX_EXAMPLES;
+            let clients = counted(clients.len(), "client");
             counts.push(format!(
                 "and {more} more under {rule}, which --json lists: at least {clients} in all"
             ));

@@ -43,7 +43,10 @@ pub(super) fn find<'a>(
             continue;
         }
 
-        let losers = changed.iter().copied().filter(|it| *it.limit() != winner);
+        let losers = changed
+            .iter()
+            .copied()
+            .filter(|rule| *rule.limit() != winner);
         // RabbitMQ reads the MQTT user `shop:billing` as `billing` in `shop`.
         let own = note.identity();
         for who in [own].into_iter().chain(split_user(&own, note.syntax)) {

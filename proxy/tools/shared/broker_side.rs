@@ -25,7 +25,8 @@ pub(crate) fn needs_reminder(class: &SizeClass, limit: u64) -> bool {
 /// Each gets the names of a client that has sent to its topic, or else no names.
 pub(crate) fn only_delivered(deliveries: &[SizeClass], sent: &[&SizeClass]) -> Vec<SizeClass> {
     let without_publish = |delivery: &SizeClass| {
-        let (size, topic) = (delivery.largest.size, &delivery.largest.address);
+        let size = delivery.largest.size;
+        let topic = &delivery.largest.address;
         let is_mqtt = delivery.largest.syntax == AddressSyntax::Topic;
         // The topics of small messages are only sampled, and the broker itself writes those under `$SYS`.
         if !is_mqtt || size <= Meter::MAX_UNNOTED || topic.starts_with("$SYS") {
@@ -40,8 +41,8 @@ pub(crate) fn only_delivered(deliveries: &[SizeClass], sent: &[&SizeClass]) -> V
 
         let sender = sent
             .iter()
-            .find(|it| !it.is_shared() && it.may_have_address(topic))
-            .map(|it| &it.largest);
+            .find(|class| !class.is_shared() && class.may_have_address(topic))
+            .map(|class| &class.largest);
         let mut note = Arc::clone(sender.unwrap_or(&delivery.largest));
         let own = Arc::make_mut(&mut note);
         own.message.size = size;

@@ -60,7 +60,7 @@ pub(crate) fn full_report(
 
     let mut limits = policy
         .usage()
-        .filter(|it| it.direction == Direction::ToBroker);
+        .filter(|usage| usage.direction == Direction::ToBroker);
     let advertises_limits = settings.advertise == Advertise::Largest
         && policy.mode() == Mode::Enforce
         && limits.any(|it| it.limit.size.0 > 0);
@@ -72,7 +72,8 @@ pub(crate) fn full_report(
     };
 
     let oversized = Vec::from_iter(observed.oversized.iter().map(oversized));
-    let [sent, received] = Direction::ALL.map(|it| now.direction(it, *observed.all.of(it)));
+    let [sent, received] =
+        Direction::ALL.map(|direction| now.direction(direction, *observed.all.of(direction)));
     let rows = Rows(&now);
     let (clients, by_client) = rows.clients();
     let suggested = match suggestion {
@@ -123,13 +124,12 @@ pub(crate) fn full_report(
         suggestion_warnings: suggested.warnings,
         unlisted_oversized: unlisted_oversized(&observed),
         oversized,
-        now: observed
-            .timeline
-            .as_ref()
-            .map(|timeline| ByDirection::new(|it| Rate::of(*timeline.recent.of(it), timeline))),
+        now: observed.timeline.as_ref().map(|timeline| {
+            ByDirection::new(|direction| Rate::of(*timeline.recent.of(direction), timeline))
+        }),
         timeline: observed
             .timeline
-            .map(|it| slots(it, observed.uptime.as_secs(), observed.clients.len())),
+            .map(|timeline| slots(timeline, observed.uptime.as_secs(), observed.clients.len())),
         rules: observed.rules,
         unlisted_rules: observed.unlisted_rules,
         problems: observed.problems,
@@ -148,11 +148,11 @@ pub(super) struct Reporter<'a> {
 impl Reporter<'_> {
     fn suggest(&self) -> Suggested {
         let observed = self.observed;
-        let sources = observed.sources.iter().map(|it| {
-            let until = format!(", until {}", it.taken);
+        let sources = observed.sources.iter().map(|source| {
+            let until = format!(", until {}", source.taken);
             (
-                it.node.as_str(),
-                Duration::from_secs(it.watched_seconds),
+                source.node.as_str(),
+                Duration::from_secs(source.watched_seconds),
                 until,
             )
         });
@@ -244,7 +244,8 @@ impl Reporter<'_> {
             .last()
             .expect("a default");
 
-        let (mut affected, mut exempt) = (Vec::new(), Vec::new());
+        let mut affected = Vec::new();
+        let mut exempt = Vec::new();
         let mut is_exact = self.observed.clients.len() < MOST_CLIENTS;
         for ClientRow {
             sums: client,
@@ -261,12 +262,14 @@ impl Reporter<'_> {
         let is_exact = is_exact || rules == 0;
 
         let known_from = Some(default.size.0)
-            .filter(|&it| it > 0)
+            .filter(|&size| size > 0)
             .unwrap_or(u64::MAX);
         let over_default = *self.observed.over_default.of(direction);
         let refusals = |limit: u64, span: fn(BySpan<Sums>) -> Sums, covered: Duration| {
             let of = |client: &ClientSums| span(client.latest(direction).into());
-            let rest = exempt.iter().fold(span(all), |rest, it| rest - of(it));
+            let rest = exempt
+                .iter()
+                .fold(span(all), |rest, client| rest - of(client));
             let has_reload = self.observed.since_reload.is_some_and(|age| age <= covered);
             let messages = if is_exact || has_reload && limit < known_from {
                 rest.above(limit)
@@ -278,7 +281,11 @@ impl Reporter<'_> {
             };
             OtherRefusals {
                 messages,
-                clients: most_refused(affected.iter().map(|&it| (of(it).above(limit), it))),
+                clients: most_refused(
+                    affected
+                        .iter()
+                        .map(|&client| (of(client).above(limit), client)),
+                ),
             }
         };
 
@@ -287,8 +294,8 @@ impl Reporter<'_> {
             limit,
             sizes: Latest::of(all, |sums| sums.up_to(limit)),
             refused: Latest {
-                hour: refusals(limit, |it| it.hour, hour),
-                day: refusals(limit, |it| it.day, day),
+                hour: refusals(limit, |spans| spans.hour, hour),
+                day: refusals(limit, |spans| spans.day, day),
             },
         });
 

@@ -46,7 +46,8 @@ pub(crate) enum SendLimit {
 impl Draft {
     /// Reads a text, and adds its rules and groups to `known`.
     pub(crate) fn read(text: &str, known: &mut SendRules) -> Self {
-        let (mut draft, no_flags) = (Self::default(), cli::Invocation::default());
+        let mut draft = Self::default();
+        let no_flags = cli::Invocation::default();
         // Line by line, because a file may have 100,000 rules and the memory of a sidecar is small.
         for text in clean(text).lines().map(str::to_owned) {
             let Some(TypedFlag { flag, value, .. }) =

@@ -10,7 +10,8 @@ use crate::names::MARK;
 
 /// Gives each row its single names, and the indexes of its refusals and problems.
 pub(super) fn link_rows(full: &mut FullReport) {
-    let (oversized, problems) = (&full.oversized, &full.problems);
+    let oversized = &full.oversized;
+    let problems = &full.problems;
     let in_vhost = |refusals: &[usize], vhost: Option<&String>| {
         let is_in_vhost = |at: &usize| {
             oversized
@@ -22,8 +23,10 @@ pub(super) fn link_rows(full: &mut FullReport) {
 
     for row in &mut full.by_user {
         row.user = Some(row.name.clone()).filter(|it| it != NO_USER);
-        row.refusals = indexes(oversized, |it| it.message.client.user == row.user);
-        row.problems = indexes(problems, |it| it.client.is_some() && it.client == row.user);
+        row.refusals = indexes(oversized, |entry| entry.message.client.user == row.user);
+        row.problems = indexes(problems, |problem| {
+            problem.client.is_some() && problem.client == row.user
+        });
         for part in &mut row.by_vhost {
             part.user.clone_from(&row.user);
             part.problems.clone_from(&row.problems);
@@ -32,7 +35,7 @@ pub(super) fn link_rows(full: &mut FullReport) {
     }
     let clients = full.report.clients.iter().map(|it| &it.client);
     let clients: HashMap<_, _> = clients
-        .map(|it| ((&it.name, it.user.is_none()), it))
+        .map(|names| ((&names.name, names.user.is_none()), names))
         .collect();
     for row in &mut full.by_client {
         // Before 0.1.9, only `clients` had the single names.
@@ -40,23 +43,26 @@ pub(super) fn link_rows(full: &mut FullReport) {
             && row.client.is_none()
             && let Some(names) = clients.get(&(&row.name, row.is_anonymous))
         {
-            (row.user, row.client) = (names.user.clone(), names.client.clone());
+            row.user = names.user.clone();
+            row.client = names.client.clone();
         }
-        row.refusals = indexes(oversized, |it| has_part_in(row, &it.message));
-        row.problems = indexes(problems, |it| match &it.client {
+        row.refusals = indexes(oversized, |entry| has_part_in(row, &entry.message));
+        row.problems = indexes(problems, |problem| match &problem.client {
             Some(name) => Some(name) == row.user.as_ref().or(row.client.as_ref()),
             // Many clients may share an IP address, so it only counts for a client without another name.
-            None => it.peer.is_some_and(|peer| row.name.parse() == Ok(peer)),
+            None => problem
+                .peer
+                .is_some_and(|peer| row.name.parse() == Ok(peer)),
         });
     }
     for row in full.by_address.iter_mut().filter(|it| it.over_limit > 0) {
-        row.refusals = indexes(oversized, |it| {
-            let address = &it.message.address;
+        row.refusals = indexes(oversized, |entry| {
+            let address = &entry.message.address;
             let is_below = row
                 .address
                 .strip_suffix(MARK)
                 .is_some_and(|start| address.starts_with(start));
-            it.message.way() == Direction::ToBroker && (is_below || *address == row.address)
+            entry.message.way() == Direction::ToBroker && (is_below || *address == row.address)
         });
         for part in &mut row.by_vhost {
             part.refusals = in_vhost(&row.refusals, part.vhosts.first());

@@ -38,11 +38,12 @@ pub(super) const CURRENT: u32 = 1;
 impl Loader<'_> {
     pub(super) fn load(&self, snapshot: format::Snapshot) -> Observed {
         let source = snapshot.source;
-        let classes = |all: Vec<format::Class>| all.into_iter().map(|it| self.class(it)).collect();
-        let oversized = snapshot.oversized.into_iter().map(|it| Oversized {
-            message: self.message(it.message),
-            verdict: verdict(it.verdict),
-            has_several_clients: it.several_clients,
+        let classes =
+            |all: Vec<format::Class>| all.into_iter().map(|class| self.class(class)).collect();
+        let oversized = snapshot.oversized.into_iter().map(|entry| Oversized {
+            message: self.message(entry.message),
+            verdict: verdict(entry.verdict),
+            has_several_clients: entry.several_clients,
             node: Some(self.node.to_owned()),
         });
         let clients = Vec::from_iter(snapshot.clients.into_iter().map(|it| self.client(it)));
@@ -160,7 +161,7 @@ impl Loader<'_> {
         let hashes = class
             .senders
             .iter()
-            .filter_map(|it| u64::from_str_radix(it, 16).ok());
+            .filter_map(|hex| u64::from_str_radix(hex, 16).ok());
         let mut senders = Vec::from_iter(hashes);
         senders.sort_unstable();
         senders.dedup();
@@ -254,9 +255,9 @@ impl Loader<'_> {
     }
 
     fn rule(&self, rule: format::Rule) -> RuleReport {
-        let volume = |it: format::Volume| VolumeReport {
-            messages: count(it.messages),
-            bytes: it.bytes,
+        let volume = |volume: format::Volume| VolumeReport {
+            messages: count(volume.messages),
+            bytes: volume.bytes,
         };
 
         let undated = (rule.sizes.is_empty() && rule.largest > 0).then_some(format::DatedSize {

@@ -25,7 +25,7 @@ pub(crate) fn write(observed: &Observed, policy: &Policy, process: u64) -> Strin
     let peaks = |peaks: &Peaks| {
         peaks
             .sightings()
-            .map(|it| note(&it.note, it.last_seen, reloads))
+            .map(|sighting| note(&sighting.note, sighting.last_seen, reloads))
             .collect()
     };
 
@@ -41,10 +41,10 @@ pub(crate) fn write(observed: &Observed, policy: &Policy, process: u64) -> Strin
         busiest: busiest(user.busiest),
         peaks: peaks(&user.peaks),
     });
-    let oversized = observed.oversized.iter().map(|it| format::Oversized {
-        message: message(&it.message),
-        verdict: verdict(it.verdict),
-        several_clients: it.has_several_clients,
+    let oversized = observed.oversized.iter().map(|entry| format::Oversized {
+        message: message(&entry.message),
+        verdict: verdict(entry.verdict),
+        several_clients: entry.has_several_clients,
     });
 
     let snapshot = format::Snapshot {

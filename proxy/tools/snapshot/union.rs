@@ -79,7 +79,8 @@ pub(super) fn unite(
                 observed.keep_since(since);
                 if !nodes.insert(&source.node) {
                     // The clients of an earlier process of a node have gone, or are counted by its successor.
-                    (observed.connections, observed.is_broker_reachable) = (0, true);
+                    observed.connections = 0;
+                    observed.is_broker_reachable = true;
                     observed.is_dry_run = false;
                     return observed;
                 }
@@ -185,7 +186,11 @@ fn sources(files: &[SnapshotFile]) -> Vec<SourceReport> {
     let sources = files.iter().map(|SnapshotFile { name, snapshot }| {
         let source = &snapshot.source;
         let node = match source.listen.first() {
-            Some(listen) if listeners.get(&source.host).is_some_and(|it| it.len() > 1) => {
+            Some(listen)
+                if listeners
+                    .get(&source.host)
+                    .is_some_and(|of_host| of_host.len() > 1) =>
+            {
                 format!("{}/{listen}", source.host)
             }
             _ => source.host.clone(),
@@ -268,12 +273,18 @@ fn add_up(parts: Vec<Observed>) -> Observed {
     all.largest.sort_by_key(|it| Reverse(it.size));
     all.largest = joined(
         all.largest,
-        |it| (it.client.clone(), it.direction, it.address.clone()),
+        |message| {
+            (
+                message.client.clone(),
+                message.direction,
+                message.address.clone(),
+            )
+        },
         |_, _| (),
     );
     all.largest.truncate(traffic::MOST_MESSAGES);
-    all.rules.sort_by_key(|it| {
-        it.refused.messages + it.would_refuse.messages == 0 && it.throttled.is_empty()
+    all.rules.sort_by_key(|rule| {
+        rule.refused.messages + rule.would_refuse.messages == 0 && rule.throttled.is_empty()
     });
     all
 }

@@ -42,17 +42,17 @@ pub(super) fn ceilings(
     let ceiling = |own: Vec<&SizeClass>| {
         let named = own
             .iter()
-            .map(|it| it.broker_limit)
+            .map(|class| class.broker_limit)
             .collect::<Option<Vec<_>>>()?;
         // A class that has lost names may hide messages of any rule.
         let all = own
             .into_iter()
             .chain(classes.iter().filter(|it| it.is_shared()));
-        let forwarded = all.filter(|it| it.largest.verdict != VerdictKind::Denied);
+        let forwarded = all.filter(|class| class.largest.verdict != VerdictKind::Denied);
         Some(
             forwarded
                 // A consumer may receive a job from another protocol that it could never send.
-                .filter(|it| !it.is_over_broker_limit(it.accepted_size()))
+                .filter(|class| !class.is_over_broker_limit(class.accepted_size()))
                 .map(SizeClass::accepted_size)
                 .fold(named.into_iter().max()?, u64::max),
         )

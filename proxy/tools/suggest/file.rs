@@ -55,10 +55,8 @@ pub(crate) struct Suggested {
 
 /// The limits file of a policy, fitted to the traffic.
 pub(crate) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested {
-    let (typed, text) = (
-        &*provenance(policy).send_limits,
-        provenance(policy).file.as_deref(),
-    );
+    let typed = &*provenance(policy).send_limits;
+    let text = provenance(policy).file.as_deref();
     // The rules of the command line come first, as they do in the policy.
     let mut configured = SendRules::default();
     let command_line = Draft::read(if text.is_some() { typed } else { "" }, &mut configured);
@@ -100,7 +98,7 @@ pub(crate) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested 
         warnings,
     };
     let proposals = proposals(&revision);
-    let is_rule = |it: &&Proposal<'_>| !matches!(it.change, Change::Impossible);
+    let is_rule = |proposal: &&Proposal<'_>| !matches!(proposal.change, Change::Impossible);
     let summary = summary(
         &revision,
         watched.clients,
@@ -181,11 +179,11 @@ impl Writer<'_> {
             self.file.append(line);
         }
 
-        let is_unusual = |it| {
+        let is_unusual = |target| {
             self.revision
-                .basis(it)
+                .basis(target)
                 .iter()
-                .any(|class| needs_reminder(class, self.revision.size(it)))
+                .any(|class| needs_reminder(class, self.revision.size(target)))
         };
         let named = self
             .revision
@@ -197,7 +195,7 @@ impl Writer<'_> {
             self.revision
                 .revised()
                 .into_iter()
-                .any(|it| self.revision.size(it) > *named)
+                .any(|target| self.revision.size(target) > *named)
         }) {
             self.end.push(format!(
                 "{REMARK} The broker has named a limit of {named} bytes. Some limits are higher, for a forwarded message or for another protocol or upstream."
@@ -294,7 +292,8 @@ impl Writer<'_> {
             size,
             class,
         } = proposal;
-        let (message, is_job_copy) = (&class.largest, class.is_job_copy());
+        let message = &class.largest;
+        let is_job_copy = class.is_job_copy();
         let why = match message.verdict {
             _ if is_job_copy => "would give a consumer room to copy a failed job",
             _ if message.direction == Direction::ToClient => &format!(
@@ -321,8 +320,8 @@ impl Writer<'_> {
         match change {
             Change::Resize(target) => {
                 let limit = send_limit(*target);
-                let new = added.iter_mut().find(|(it, _)| it == target).map(|(_, line)| line);
-                if let Some(line) = limit.and_then(|it| self.command_line.line(it)) {
+                let new = added.iter_mut().find(|(key, _)| key == target).map(|(_, line)| line);
+                if let Some(line) = limit.and_then(|limit| self.command_line.line(limit)) {
                     let line = line.with_size(*size);
                     self.end.push(format!("# {line}  {remark} Set this on the command line."));
                 } else if let Some(line) = new.or_else(|| self.file.line(limit?)) {
@@ -333,7 +332,8 @@ impl Writer<'_> {
             Change::Exception(Exception { selectors, keepers }) => {
                 for keeper in keepers.iter().flatten() {
                     let size = self.keeper_size(keeper);
-                    let (line, kept) = (Line::new(&keeper.selectors, size).with_size(size), self.kept(keeper));
+                    let line = Line::new(&keeper.selectors, size).with_size(size);
+                    let kept = self.kept(keeper);
                     self.end.push(format!("# {line}  {REMARK} keeps the limit of {kept} under the rule below."));
                 }
                 let line = Line::new(selectors, *size).with_size(*size);

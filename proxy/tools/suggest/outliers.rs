@@ -18,10 +18,11 @@ pub(super) fn usual<'a, 'f>(classes: &'a [&'f SizeClass]) -> &'a [&'f SizeClass]
 
     for class in classes
         .iter()
-        .take_while(|it| it.largest.size > MIN_OUTLIER && !is_crowd(it))
+        .take_while(|class| class.largest.size > MIN_OUTLIER && !is_crowd(class))
     {
         suspects.extend(&class.senders);
-        let is_suspect = |class: &&&SizeClass| class.senders.iter().all(|it| suspects.contains(it));
+        let is_suspect =
+            |class: &&&SizeClass| class.senders.iter().all(|sender| suspects.contains(sender));
         let (above, others) = classes.split_at(classes.iter().take_while(is_suspect).count());
         let Some(next) = others.first().map(|it| &it.largest) else {
             continue;
@@ -38,7 +39,7 @@ pub(super) fn usual<'a, 'f>(classes: &'a [&'f SizeClass]) -> &'a [&'f SizeClass]
         if is_far && is_few && is_minority && is_comparable {
             // The ordinary messages of a suspect still count.
             outliers =
-                above.partition_point(|it| with_room(it.largest.size) > with_room(next.size));
+                above.partition_point(|class| with_room(class.largest.size) > with_room(next.size));
         }
     }
 

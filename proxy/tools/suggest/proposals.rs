@@ -106,8 +106,8 @@ pub(super) fn proposals<'a>(revision: &Revision<'a>) -> Vec<Proposal<'a>> {
             change,
             size: class
                 .broker_limit
-                .filter(|it| *it >= message.size)
-                .map_or(size, |it| it.min(size)),
+                .filter(|limit| *limit >= message.size)
+                .map_or(size, |limit| limit.min(size)),
             class,
         })
     };

@@ -101,7 +101,7 @@ impl<'a> Revision<'a> {
         let trial = Trial::new(revision.rules(), &configured.groups, policy);
         revision.raise_deciding_rules(&trial);
         revision.drop_shadowed_rules(&trial);
-        revision.ceilings = ceilings(classes, &trial, |it| revision.sized_by(it));
+        revision.ceilings = ceilings(classes, &trial, |class| revision.sized_by(class));
         revision
     }
 

@@ -19,27 +19,29 @@ pub(super) type Selectors = Vec<Selector>;
 /// user. The classes are sorted, the largest first.
 pub(super) fn for_fleet(classes: &[&SizeClass], pattern: &str) -> Option<Selectors> {
     let large = Vec::from_iter(classes.iter().copied().filter(|it| is_large(it)));
-    let (first, median) = (large.first()?, large.get(large.len() / 2)?);
+    let first = large.first()?;
+    let median = large.get(large.len() / 2)?;
     let Some(name) = user(first) else {
         return for_pattern(first, pattern).filter(|it| !it.is_empty());
     };
 
     // A node of a cluster may see too few devices to recognize an outlier.
-    let is_near =
-        |it: &&SizeClass| user(it) != Some(name) && it.largest.size >= first.largest.size / FAR;
+    let is_near = |class: &&SizeClass| {
+        user(class) != Some(name) && class.largest.size >= first.largest.size / FAR
+    };
     if first.largest.size > MIN_OUTLIER && !large.iter().any(is_near) {
         return None;
     }
 
-    let users = BTreeSet::from_iter(large.iter().map(|it| user(it)));
+    let users = BTreeSet::from_iter(large.iter().map(|class| user(class)));
     let is_in_address = first.largest.address.contains(name) && !pattern.contains(name);
     // Users such as `cam1` and `cam2` are siblings.
     if let Some(start) = stem(name) {
         let is_sibling = |other: Option<&str>| other.and_then(stem) == Some(start);
         let has_siblings = classes
             .iter()
-            .any(|it| user(it) != Some(name) && is_sibling(user(it)));
-        let share_an_address = !pattern.contains('*') && users.iter().all(|&it| is_sibling(it));
+            .any(|class| user(class) != Some(name) && is_sibling(user(class)));
+        let share_an_address = !pattern.contains('*') && users.iter().all(|&user| is_sibling(user));
         if has_siblings && share_an_address && start.len() >= MIN_STEM {
             return Some(vec![checked(&format!("user:{start}*"))?]);
         }

@@ -28,7 +28,8 @@ pub(super) fn summary(
 ) -> Vec<String> {
     let mut wider = Vec::new();
     for target in revision.revised() {
-        let (old, size) = (revision.old_size(target), revision.size(target));
+        let old = revision.old_size(target);
+        let size = revision.size(target);
         let change = match target {
             Target::Added(_) => "new".to_owned(),
             Target::Default if old == 0 => "new".to_owned(),

@@ -40,8 +40,10 @@ pub(crate) fn everything(full: &FullReport, filter: &str) -> Vec<String> {
         (slots, ALL),
     ];
 
-    let mut all = troubles.iter().chain(others.iter().map(|(it, _)| it));
-    let note = match !scope.filter.is_empty() && all.all(|it| it.rows.is_empty()) {
+    let mut all = troubles
+        .iter()
+        .chain(others.iter().map(|(listing, _)| listing));
+    let note = match !scope.filter.is_empty() && all.all(|listing| listing.rows.is_empty()) {
         true => Some(scope.no_match()),
         false => full.advertises_limits.then(|| vec![WITHHELD.to_owned()]),
     };
@@ -49,11 +51,13 @@ pub(crate) fn everything(full: &FullReport, filter: &str) -> Vec<String> {
     let mut sections = vec![vec![headline(full)]];
     sections.extend(troubles.iter().map(|it| table(it).lines(ALL)));
     sections.extend(note);
-    sections.extend(
-        others
-            .iter()
-            .map(|(it, most)| [table(it).lines(*most), Vec::from_iter(it.total.clone())].concat()),
-    );
+    sections.extend(others.iter().map(|(listing, most)| {
+        [
+            table(listing).lines(*most),
+            Vec::from_iter(listing.total.clone()),
+        ]
+        .concat()
+    }));
     sections.extend(sources(full).map(|it| it.lines(ALL)));
     let terms = legend().map(|(term, meaning)| [term, meaning.to_owned()]);
     sections
@@ -72,7 +76,7 @@ fn table(listing: &Listing<'_>) -> TitledTable {
             .printed
             .iter()
             .copied()
-            .filter(|it| listing.has(*it)),
+            .filter(|heading| listing.has(*heading)),
     );
     // Scripts read the numbers, so a last column replaces their marks.
     let is_bound = |row: &Row<'_>| {

@@ -54,7 +54,8 @@ pub(super) fn run(screen: Screen, instance: Option<Instance>) -> io::Result<()> 
     watch_signals(sender.clone(), &has_ended)?;
 
     let outcome = FullScreen::enter().and_then(|mut terminal| {
-        let (keys, has_ended) = (sender.clone(), Arc::clone(&has_ended));
+        let keys = sender.clone();
+        let has_ended = Arc::clone(&has_ended);
         spawn(move || {
             _ = read_keys(&keys, &has_ended);
             // After a signal, that has to end the process.
@@ -107,7 +108,9 @@ fn interact(
                 }
             }
             Ok(Input::Closed) => return Ok(None),
-            Ok(Input::Answer(report)) => screen.update(report.map(|it| *it), SystemTime::now()),
+            Ok(Input::Answer(report)) => {
+                screen.update(report.map(|boxed| *boxed), SystemTime::now())
+            }
             Ok(Input::Signal(signal)) => return Ok(Some(signal)),
             Ok(Input::Resized) | Err(_) => {}
         }
@@ -216,7 +219,8 @@ impl FullScreen {
             (width, height) => Rect::new(0, 0, width, height),
         };
 
-        self.terminal.take_if(|it| it.get_frame().area() != area);
+        self.terminal
+            .take_if(|terminal| terminal.get_frame().area() != area);
         let terminal = match &mut self.terminal {
             Some(terminal) => terminal,
             none => {

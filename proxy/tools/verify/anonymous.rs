@@ -47,16 +47,17 @@ impl AnonymousLogins {
                 broker
                     .local
                     .iter()
-                    .filter_map(|it| serving(*it, &listening)),
+                    .filter_map(|address| serving(*address, &listening)),
             )
         };
         // As in `exposure`, the ports of one user count as those of one broker.
         let of_rabbitmq = Vec::from_iter(locate(&self.rabbitmq).iter().flat_map(ports_of));
         let is_beside_rabbitmq =
-            |port: &&OpenPort| of_rabbitmq.iter().any(|it| it.owner == port.owner);
+            |port: &&OpenPort| of_rabbitmq.iter().any(|socket| socket.owner == port.owner);
 
         let check = |(broker, peer): (&LocatedBroker<'_>, &IpAddr)| {
-            let (name, ports) = (broker.name, ports_of(broker));
+            let name = broker.name;
+            let ports = ports_of(broker);
             let mut sockets = ports.iter().filter_map(|port| inodes.get(port).copied());
             let text =
                 format!("{name} has accepted a remote MQTT client without a user name from {peer}");

@@ -30,9 +30,10 @@ pub(super) fn checks(
             .iter()
             .filter_map(|address| serving(*address, listening));
         let own = BTreeSet::from_iter(sockets.map(|it| (it.owner, it.address.port())));
-        let open =
-            Vec::from_iter(public().filter(|it| own.contains(&(it.owner, it.address.port()))));
-        let forwarded = Vec::from_iter(public().filter(|it| it.is_among(published)));
+        let open = Vec::from_iter(
+            public().filter(|socket| own.contains(&(socket.owner, socket.address.port()))),
+        );
+        let forwarded = Vec::from_iter(public().filter(|socket| socket.is_among(published)));
 
         checks.push(match open.first() {
             None if !forwarded.is_empty() => Topic::UpstreamPort.fail(
@@ -56,8 +57,12 @@ pub(super) fn checks(
         let port = socket.address.port();
         let is_of_user = upstreams.iter().any(|(owner, _)| *owner == socket.owner)
             && !upstreams.contains(&(socket.owner, port));
-        let is_of_container = brokers.iter().any(|it| socket.is_among(&it.also_published))
-            && !brokers.iter().any(|it| socket.is_among(&it.published));
+        let is_of_container = brokers
+            .iter()
+            .any(|broker| socket.is_among(&broker.also_published))
+            && !brokers
+                .iter()
+                .any(|broker| socket.is_among(&broker.published));
         if is_of_user || is_of_container {
             others.entry(port).or_default().push(socket);
         }

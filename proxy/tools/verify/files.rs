@@ -47,12 +47,12 @@ pub(super) fn check_tls(files: &TlsFiles, now: SystemTime) -> Vec<Check> {
     for own in &lifetimes {
         let mut of_file = lifetimes
             .iter()
-            .filter(|it| (it.role, &it.file) == (own.role, &own.file));
+            .filter(|other| (other.role, &other.file) == (own.role, &own.file));
         let is_bundle = matches!(
             own.role,
             CertificateRole::ClientCa | CertificateRole::UpstreamCa
         );
-        let has_successor = is_bundle && of_file.clone().any(|it| it.not_after > now);
+        let has_successor = is_bundle && of_file.clone().any(|other| other.not_after > now);
         let expiry = Expiry::of(own, now);
         let mut text = expiry.text(own);
         if !is_bundle && of_file.next() != Some(own) {

@@ -30,18 +30,18 @@ pub(super) fn checks(policy: &Arc<Policy>, classes: &[SizeClass]) -> Vec<Check> 
 /// The rule that exempts even strangers. It has many spellings, such as `address:+/#` or a group of `*`, so this asks the matcher.
 fn general_exemption(policy: &Arc<Policy>, classes: &[SizeClass]) -> Option<Arc<str>> {
     let notes = classes.iter().map(|it| &it.largest);
-    let mut kinds = HashSet::<_>::from_iter(notes.map(|it| {
+    let mut kinds = HashSet::<_>::from_iter(notes.map(|note| {
         (
-            it.syntax,
+            note.syntax,
             [
-                it.client.user.is_some(),
-                it.client_id().is_some(),
-                it.peer.is_ipv4(),
+                note.client.user.is_some(),
+                note.client_id().is_some(),
+                note.peer.is_ipv4(),
             ],
         )
     }));
     if kinds.is_empty() {
-        kinds.extend(all_syntaxes().map(|it| (it, [true; 3])));
+        kinds.extend(all_syntaxes().map(|syntax| (syntax, [true; 3])));
     }
 
     let mut rules = BTreeSet::new();

@@ -88,7 +88,7 @@ pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
         Ok(inodes) => {
             let mut listening = BTreeSet::from_iter(inodes.keys().copied());
             // In a pod, sizegate may have the broker's Unix account.
-            listening.retain(|it| !site.own_ports.iter().any(|own| it.is_at(*own)));
+            listening.retain(|socket| !site.own_ports.iter().any(|own| socket.is_at(*own)));
             let brokers = sockets::locate(&site.upstreams);
             guest::accept_at_mosquitto(&mut checks, &brokers, |address| {
                 inodes.get(exposure::serving(address, &listening)?).copied()

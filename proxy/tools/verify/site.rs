@@ -67,10 +67,8 @@ impl Site {
     fn report(&self, facts: &Facts) -> SiteReport {
         let settings = facts.services.settings.current();
         let policy = &settings.policy;
-        let (brokers, problems) = (
-            &facts.services.brokers,
-            facts.services.traffic.problems().with_kinds(),
-        );
+        let brokers = &facts.services.brokers;
+        let problems = facts.services.traffic.problems().with_kinds();
         let traffic = &facts.services.traffic;
         let classes = brokers.share_limits(traffic.size_classes());
         let job_copies = brokers.share_limits(traffic.job_copies());
@@ -106,7 +104,7 @@ impl Site {
         let redirects = self
             .listeners
             .iter()
-            .filter(|(_, it)| *it == Destination::Original);
+            .filter(|(_, destination)| *destination == Destination::Original);
         checks.extend(redirects.map(|(listen, _)| {
             Topic::UpstreamPort
                 .unknown(format!(
@@ -115,7 +113,10 @@ impl Site {
                 .advise("Check that it redirects each of the broker's ports, for IPv4 and IPv6.")
         }));
 
-        let upstreams = self.listeners.iter().filter_map(|(_, it)| it.upstream());
+        let upstreams = self
+            .listeners
+            .iter()
+            .filter_map(|(_, destination)| destination.upstream());
         let listen = self.listeners.iter().map(|(listen, _)| listen);
         SiteReport {
             version: Some(env!("CARGO_PKG_VERSION").to_owned()),
@@ -138,7 +139,7 @@ impl Site {
         let own = self
             .listeners
             .iter()
-            .filter(|(_, it)| it.to_string() == broker);
+            .filter(|(_, destination)| destination.to_string() == broker);
         let route = match &Vec::from_iter(own.map(|(listen, _)| listen.to_string()))[..] {
             [] => format!("redirected clients go to {broker}"),
             [one] => format!("{one} forwards to {broker}"),
@@ -200,7 +201,8 @@ fn own_limit(
 ) -> Vec<Check> {
     let conflicts = rules.conflicts(brokers.limits()).into_keys();
     let mut checks = Vec::from_iter(conflicts.filter(|it| it.is_about(broker)).map(|conflict| {
-        let (text, remedy) = (conflict.text(), Conflict::remedy(conflict.sign));
+        let text = conflict.text();
+        let remedy = Conflict::remedy(conflict.sign);
         match conflict.sign {
             _ if rules.excuses(&conflict) => Topic::BrokerLimit
                 .note(format!("{text}, but also serves another protocol or upstream"))
@@ -223,9 +225,9 @@ fn own_limit(
 
         let doubtful = policy
             .usage()
-            .filter(|it| it.direction == Direction::ToBroker)
-            .filter(|it| it.limit.size.0 > lowest && !compared.contains(&it.limit.rule))
-            .map(|it| without_signatures(&it.limit.rule))
+            .filter(|usage| usage.direction == Direction::ToBroker)
+            .filter(|usage| usage.limit.size.0 > lowest && !compared.contains(&usage.limit.rule))
+            .map(|usage| without_signatures(&usage.limit.rule))
             .find(|rule| !rules.serves_others(rule, Some(broker), protocol));
         let named = format!("{broker} has named a limit of {lowest} bytes for {protocol}");
         checks.push(match doubtful {

@@ -75,29 +75,29 @@ impl<'a> LocatedBroker<'a> {
                 .copied()
                 .filter(|it| is_own(it.ip().to_canonical())),
         );
-        let is_dialled = |it: &&PublishedPort| local.iter().any(|own| it.takes(*own));
+        let is_dialled = |port: &&PublishedPort| local.iter().any(|own| port.takes(*own));
         let targets = Vec::from_iter(
             published
                 .iter()
                 .filter(is_dialled)
-                .filter_map(|it| it.container)
+                .filter_map(|port| port.container)
                 .chain(addresses.iter().copied()),
         );
 
         let (own, others): (Vec<&PublishedPort>, Vec<_>) = published
             .iter()
             .partition(|it| is_dialled(it) || it.container.is_some_and(|to| targets.contains(&to)));
-        let beside = others.iter().filter(|it| {
-            it.container
+        let beside = others.iter().filter(|port| {
+            port.container
                 .is_some_and(|to| targets.iter().any(|own| own.ip() == to.ip()))
         });
 
-        local.retain(|address| own.iter().all(|it| !it.takes(*address)));
+        local.retain(|address| own.iter().all(|port| !port.takes(*address)));
         Self {
             name,
             local,
             published: own.into_iter().copied().collect(),
-            also_published: beside.map(|it| **it).collect(),
+            also_published: beside.map(|port| **port).collect(),
         }
     }
 }

@@ -62,7 +62,11 @@ impl SizeRules {
         let ceiling = |position| self.limit(table.rule(position)).ceiling();
         let mut scopes = self.set.scopes_of(client);
         let everywhere = table.first_everywhere(&scopes);
-        let earlier = |scope| table.with_address(scope).take_while(|it| *it < everywhere);
+        let earlier = |scope| {
+            table
+                .with_address(scope)
+                .take_while(|position| *position < everywhere)
+        };
         scopes.retain(|&scope| earlier(scope).next().is_some());
 
         let mut floor = ceiling(everywhere);

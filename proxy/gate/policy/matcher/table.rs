@@ -39,22 +39,24 @@ impl RuleTable {
     /// Sorts the rules.
     pub(super) fn new(rules: &[ScopedRule<'_>], syntax: AddressSyntax) -> Self {
         // A rule has one position for each reading of its address.
-        let mut rules = Vec::from_iter(rules.iter().flat_map(|it| {
-            let address = address_of(it.selectors);
+        let mut rules = Vec::from_iter(rules.iter().flat_map(|rule| {
+            let address = address_of(rule.selectors);
             let readings = address
                 .into_iter()
-                .flat_map(|it| it.readings(syntax))
+                .flat_map(|pattern| pattern.readings(syntax))
                 .map(Some);
             readings
                 .chain(address.is_none().then_some(None))
-                .map(move |reading| (it, reading))
+                .map(move |reading| (rule, reading))
         }));
-        rules.sort_by_cached_key(|(it, reading)| {
+        rules.sort_by_cached_key(|(rule, reading)| {
             let address = reading.as_ref().map(|&(_, fit)| fit);
-            Precedence::of(it.selectors, it.id, Some(it.member), address)
+            Precedence::of(rule.selectors, rule.id, Some(rule.member), address)
         });
 
-        let (mut everywhere, mut addresses, mut seen) = (Vec::new(), Vec::new(), HashSet::new());
+        let mut everywhere = Vec::new();
+        let mut addresses = Vec::new();
+        let mut seen = HashSet::new();
         let positions = rules.iter().zip((0..).map(Position));
         let patterns = positions.filter_map(|((rule, reading), position)| {
             let Some((address, _)) = reading else {
@@ -72,7 +74,7 @@ impl RuleTable {
         everywhere.sort_unstable();
         addresses.sort_unstable();
         Self {
-            ids: rules.iter().map(|(it, _)| it.id).collect(),
+            ids: rules.iter().map(|(rule, _)| rule.id).collect(),
             everywhere: everywhere.into(),
             addresses: addresses.into(),
             patterns,

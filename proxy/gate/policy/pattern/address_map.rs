@@ -53,7 +53,9 @@ impl<S: Copy + Ord, V: Copy> AddressMap<S, V> {
         patterns: impl Iterator<Item = (S, AddressPattern, V)>,
         syntax: AddressSyntax,
     ) -> Self {
-        let (mut entries, mut forms, mut texts) = (Vec::new(), Vec::new(), Vec::new());
+        let mut entries = Vec::new();
+        let mut forms = Vec::new();
+        let mut texts = Vec::new();
         let mut numbers = BTreeMap::new();
         for (scope, pattern, value) in patterns {
             for (grammar, text) in translations(&pattern, syntax) {
@@ -182,7 +184,8 @@ pub(in crate::policy) fn translations(
     pattern: &AddressPattern,
     syntax: AddressSyntax,
 ) -> Vec<(PatternSyntax, String)> {
-    let (written, has_words) = (pattern.with_hash(), pattern.has_word_wildcards());
+    let written = pattern.with_hash();
+    let has_words = pattern.has_word_wildcards();
     let is_topic = syntax == AddressSyntax::Topic;
     let other = match is_topic {
         true => pattern
@@ -211,7 +214,7 @@ pub(in crate::policy) fn translations(
         } else {
             PatternSyntax::Binding
         };
-        let [exchange, key] = [exchange, key].map(|it| it.replace('+', "*"));
+        let [exchange, key] = [exchange, key].map(|part| part.replace('+', "*"));
         VhostPattern::new(&*key)
             .ok()
             .map(|_| (grammar, format!("{exchange}{key}")))

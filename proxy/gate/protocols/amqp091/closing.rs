@@ -49,7 +49,7 @@ impl Connection {
         if self
             .channels
             .get(channel)
-            .is_some_and(|it| it.confirm_wait.is_waiting())
+            .is_some_and(|state| state.confirm_wait.is_waiting())
         {
             self.release_close(channel);
         }

@@ -60,7 +60,8 @@ impl Connection {
         }
 
         let size = counted_size(&self.guard, common.message_size(), common.body_size as u64);
-        let (consumers, address) = (&state.consumers, &mut self.address);
+        let consumers = &state.consumers;
+        let address = &mut self.address;
         if !limits.allow_anywhere(direction, size)
             && method.judge(limits, consumers, common.properties, size, address) != Verdict::Allowed
         {
@@ -86,7 +87,8 @@ impl Connection {
         input: &[u8],
         recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
-        let (channel, len) = (header.channel, header.frame_len());
+        let channel = header.channel;
+        let len = header.frame_len();
         // The broker only sends back a message that sizegate has already allowed.
         if matches!(method, ContentMethod::Return) {
             return self.content_is_due(from, channel, Fate::Passes { uncounted: None }, len);
@@ -327,7 +329,9 @@ impl Connection {
         incoming: &IncomingContent<'_>,
         recorder: &mut Recorder<'_>,
     ) -> Result<Fate, Halt> {
-        let (from, method, size) = (incoming.from, incoming.method, incoming.size);
+        let from = incoming.from;
+        let method = incoming.method;
+        let size = incoming.size;
         // sizegate returns a refused message without its body. A client that resends it must not publish an empty one.
         if incoming.body_size == 0
             && let Some(excess) = self.resent_return(incoming)?

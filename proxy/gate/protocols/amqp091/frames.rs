@@ -163,7 +163,8 @@ impl Connection {
             return self.pass(from, header, input);
         }
 
-        let (len, ceiling) = (header.frame_len(), self.guard.max_control_size());
+        let len = header.frame_len();
+        let ceiling = self.guard.max_control_size();
         let streamed = self.guard.streamed_ceiling(len);
         let limit = match input.get(FrameHeader::LEN..FrameHeader::LEN + 4) {
             _ if streamed == ceiling => ceiling,

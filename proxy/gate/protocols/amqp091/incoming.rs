@@ -93,7 +93,8 @@ impl<'a> ContentMethod<'a> {
         address: &mut Vec<u8>,
     ) -> Verdict<'l> {
         let (exchange, routing_key) = self.names();
-        let (from, direction) = (self.sender(), self.sender().direction());
+        let from = self.sender();
+        let direction = self.sender().direction();
         if from == Side::Broker {
             write_address(exchange, routing_key, address);
             let len = address.len();

@@ -29,7 +29,8 @@ impl Connection {
         recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         use {ChannelMode as Mode, Method as M};
-        let (channel, len) = (header.channel, header.frame_len());
+        let channel = header.channel;
+        let len = header.frame_len();
         if self.sides.of(from).layer < Layer::Opened {
             return Err(unexpected());
         }

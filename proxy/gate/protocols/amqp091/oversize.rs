@@ -76,7 +76,8 @@ impl Connection {
             },
         };
 
-        let (channel, mut replies) = (incoming.channel, Replies::default());
+        let channel = incoming.channel;
+        let mut replies = Replies::default();
         match (action, incoming.method) {
             (Action::Close, _) => {
                 let refused = self.refused_contents(incoming.from);
@@ -99,7 +100,8 @@ impl Connection {
                     // There is no basic.return, because aio-pika takes a returned message for a delivered one.
                     replies.nack = Some(Nack { number, why: why() });
                 } else if !is_omitted {
-                    let (size, reason) = (excess.size, &*text);
+                    let size = excess.size;
+                    let reason = &*text;
                     let returned = Returned {
                         publish,
                         properties,
@@ -175,8 +177,8 @@ impl Connection {
             == (Side::Client, Action::Detach, OnOversize::Reject)
         {
             let state = self.channels.get(incoming.channel);
-            hints.returns_job =
-                state.and_then(|it| self.escalation(incoming, it)) == Some(Escalation::ReturnJobs);
+            hints.returns_job = state.and_then(|state| self.escalation(incoming, state))
+                == Some(Escalation::ReturnJobs);
         }
 
         let refusal = excess.to_refusal(incoming.from, action, Some(&self.address));

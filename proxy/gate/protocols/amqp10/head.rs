@@ -50,7 +50,8 @@ pub(super) fn head<'a>(
     ceiling: usize,
     frames: i64,
 ) -> Result<MessageHead<'a>, Halt> {
-    let (mut payload, mut len) = (Cow::Borrowed(incoming.payload()), incoming.payload_len());
+    let mut payload = Cow::Borrowed(incoming.payload());
+    let mut len = incoming.payload_len();
     // Messages of another format are not AMQP 1.0 messages (§3.2.16).
     if incoming.is_last() || incoming.transfer.message_format.unwrap_or(0) != 0 {
         let size = Announced::default();
@@ -86,7 +87,8 @@ fn spread(
     ceiling: usize,
     frames: i64,
 ) -> Result<Option<u64>, Halt> {
-    let (mut at, mut left) = (incoming.len(), frames);
+    let mut at = incoming.len();
+    let mut left = frames;
     loop {
         let frame = incoming.input.get(at..).unwrap_or_default();
         // Without a window the sender waits for the receiver, and the receiver would wait for these

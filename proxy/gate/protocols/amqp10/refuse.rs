@@ -58,7 +58,8 @@ impl OwnFrame {
                 txn_id,
                 outcome,
             } => {
-                let (mut state, txn_id) = (Vec::new(), txn_id.as_deref());
+                let mut state = Vec::new();
+                let txn_id = txn_id.as_deref();
                 match outcome {
                     OwnOutcome::Accepted => encode::state(&mut state, &Outcome::Accepted, txn_id),
                     OwnOutcome::Rejected(cause) => {
@@ -68,7 +69,8 @@ impl OwnFrame {
                 }
 
                 let mut one = of_run(Role::Receiver, (*id, *id));
-                (one.settled, one.state) = (*settled, Some(&state[..]));
+                one.settled = *settled;
+                one.state = Some(&state[..]);
                 encode::disposition(out, channel, &one);
             }
             Self::Settled(run) => encode::disposition(out, channel, &of_run(Role::Sender, *run)),

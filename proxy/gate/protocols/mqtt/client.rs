@@ -144,7 +144,7 @@ pub(super) fn log_in(
         guard.names_mut().set_client(connect.client_id);
     }
 
-    let password = credentials.and_then(|it| match it {
+    let password = credentials.and_then(|credentials| match credentials {
         Credentials::Password(password) => Some(password),
         Credentials::Method => None,
     });

@@ -152,7 +152,8 @@ impl Connection {
                 && let Some(lowered) =
                     with_maximum_packet_size(header, whole, ceiling).filter(takes)
             {
-                (self.advertised, self.watched_from) = (Some(ceiling), ceiling);
+                self.advertised = Some(ceiling);
+                self.watched_from = ceiling;
                 result = Err(Halt::replace(len, lowered, 0));
             } else {
                 self.advertised = own;

@@ -205,7 +205,8 @@ impl Connection {
     ) -> Result<usize, Halt> {
         use PacketType as P;
         // All fields are read before the length check reports anything.
-        let (mut answer, mut reason) = (None, None);
+        let mut answer = None;
+        let mut reason = None;
         match header.packet_type {
             P::Connack if !matches!(self.stage, Stage::Connected { .. }) => {
                 answer = two_bytes(header, packet)?

@@ -119,12 +119,17 @@ pub(super) fn attention(full: &FullReport) -> Vec<Attention> {
     }
     list.extend(other_marked_rules(full, &list));
 
-    list.sort_by_key(|it| {
-        let percent = it
+    list.sort_by_key(|entry| {
+        let percent = entry
             .largest
             .as_ref()
-            .and_then(|it| percent(it.size, it.limit));
-        (it.severity, it.kind, Reverse(it.count), Reverse(percent))
+            .and_then(|largest| percent(largest.size, largest.limit));
+        (
+            entry.severity,
+            entry.kind,
+            Reverse(entry.count),
+            Reverse(percent),
+        )
     });
     list
 }
@@ -150,11 +155,13 @@ fn problems(full: &FullReport) -> Vec<Attention> {
     let rows = kinds.into_iter().filter_map(|kind| {
         let problems = indexes(&full.problems, |it| it.kind == *kind);
         let all = linked(&full.problems, &problems);
-        let latest = all.clone().min_by_key(|it| it.age_seconds)?;
-        let mut names = BTreeSet::from_iter(
-            all.clone()
-                .filter_map(|it| it.client.clone().or(it.peer.map(|it| it.to_string()))),
-        );
+        let latest = all.clone().min_by_key(|problem| problem.age_seconds)?;
+        let mut names = BTreeSet::from_iter(all.clone().filter_map(|problem| {
+            problem
+                .client
+                .clone()
+                .or(problem.peer.map(|peer| peer.to_string()))
+        }));
 
         Some(Attention {
             // A problem without a client concerns all clients.
@@ -172,7 +179,9 @@ fn problems(full: &FullReport) -> Vec<Attention> {
             },
             summary: kind.clone(),
             detail: latest.text.clone(),
-            count: all.map(|it| it.count).fold(0, u64::saturating_add),
+            count: all
+                .map(|problem| problem.count)
+                .fold(0, u64::saturating_add),
             age_seconds: Some(latest.age_seconds),
             problems,
             ..Attention::default()
@@ -296,12 +305,16 @@ fn over_limit(
 
 /// The marked rules that no row of the list names. A sender's row only knows the rule of its largest message.
 fn other_marked_rules(full: &FullReport, list: &[Attention]) -> Vec<Attention> {
-    let named = BTreeSet::from_iter(list.iter().flat_map(|it| &it.largest).map(|it| &it.rule));
+    let named = BTreeSet::from_iter(
+        list.iter()
+            .flat_map(|entry| &entry.largest)
+            .map(|largest| &largest.rule),
+    );
     let others = full
         .rules
         .iter()
         .enumerate()
-        .filter(|(_, it)| !named.contains(&it.rule));
+        .filter(|(_, rule)| !named.contains(&rule.rule));
 
     let rows = others.filter_map(|(at, rule)| {
         let kind = match rule.mark? {

@@ -117,7 +117,8 @@ pub(super) fn keys(controls: &Controls, width: u16) -> Line<'static> {
         Direction::ToBroker => "r received",
         Direction::ToClient => "s sent",
     };
-    let (filter, details) = ("/ filter", "Enter details");
+    let filter = "/ filter";
+    let details = "Enter details";
 
     let own = match controls.view {
         _ if controls.overlay.is_some() => vec!["Esc back", "↑↓ scroll"],

@@ -43,7 +43,8 @@ pub(super) fn draw(
         Span::Day => (72, 20),
     };
     let room = area.width.saturating_sub(INDENT);
-    let (visible, bar_width) = (room.min(most), (room / most).max(1));
+    let visible = room.min(most);
+    let bar_width = (room / most).max(1);
     if area.height < 4 || visible == 0 {
         return;
     }
@@ -58,15 +59,15 @@ pub(super) fn draw(
     let newest_first = slots.iter().rev().take(visible.into());
     let highest = newest_first
         .clone()
-        .map(|it| settled_rate(scope, it))
+        .map(|slot| settled_rate(scope, slot))
         .fold(f64::MIN_POSITIVE, f64::max);
     // A character has eight steps. Rounding up keeps a little traffic apart from none.
     let steps = u64::from(bars.height) * 8;
-    let heights = newest_first
-        .clone()
-        .map(|it| ((it.rate(load(scope, it)) / highest).min(1.0) * steps as f64).ceil() as u64);
+    let heights = newest_first.clone().map(|slot| {
+        ((slot.rate(load(scope, slot)) / highest).min(1.0) * steps as f64).ceil() as u64
+    });
     Sparkline::default()
-        .data(heights.flat_map(|it| std::iter::repeat_n(it, bar_width.into())))
+        .data(heights.flat_map(|height| std::iter::repeat_n(height, bar_width.into())))
         .max(steps)
         .direction(RenderDirection::RightToLeft)
         .cyan()
@@ -75,7 +76,7 @@ pub(super) fn draw(
     "─".repeat(plot.width.into()).dim().render(marks, buffer);
     for (slot, number) in newest_first.zip(1..) {
         let mark = match slot.way(scope.query.direction).0.refused {
-            _ if selected.is_some_and(|it| std::ptr::eq(it, slot)) => "▲".bold(),
+            _ if selected.is_some_and(|selected| std::ptr::eq(selected, slot)) => "▲".bold(),
             0 => continue,
             _ => "!".red(),
         };
@@ -104,17 +105,16 @@ pub(super) fn draw(
 
 /// The current rates and the highest bar. Like the bars, they count all clients, even under a filter.
 fn caption(scope: &Scope<'_>, slots: &[SlotReport], width: u16) -> Line<'static> {
-    let (query, measure) = (scope.query, scope.query.measure());
+    let query = scope.query;
+    let measure = scope.query.measure();
     let mut line = Line::default();
     if let Some(now) = scope.full.now.as_ref().map(|it| it.of(query.direction)) {
-        let (bytes, messages) = (
-            byte_rate(now.bytes_per_second),
-            message_rate(now.messages_per_second),
-        );
+        let bytes = byte_rate(now.bytes_per_second);
+        let messages = message_rate(now.messages_per_second);
         line += format!("All {} {bytes}, {messages} msg/s", query.verb()).bold();
     }
 
-    let active = slots.iter().filter(|it| load(scope, it) > 0);
+    let active = slots.iter().filter(|slot| load(scope, slot) > 0);
     if let Some(peak) =
         active.max_by(|a, b| settled_rate(scope, a).total_cmp(&settled_rate(scope, b)))
     {
@@ -128,8 +128,8 @@ fn caption(scope: &Scope<'_>, slots: &[SlotReport], width: u16) -> Line<'static>
         let mut endings = names
             .iter()
             .flatten()
-            .map(|it| format!(", by {}", printable(it)).reset());
-        let ending = endings.find(|it| line.width() + it.width() <= width.into());
+            .map(|name| format!(", by {}", printable(name)).reset());
+        let ending = endings.find(|ending| line.width() + ending.width() <= width.into());
         line.extend(ending.filter(|_| scope.filter.is_empty()));
     }
 

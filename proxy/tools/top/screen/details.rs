@@ -42,7 +42,7 @@ pub(super) fn details(sheet: &mut Sheet, scope: &Scope<'_>, row: &Row<'_>) {
                 .full
                 .by_client
                 .iter()
-                .find(|it| is_row_of(it, &message.client))
+                .find(|row| is_row_of(row, &message.client))
             {
                 details.sheet.title("ITS CLIENT");
                 details.group(client);
@@ -136,7 +136,7 @@ impl Details<'_> {
             self.sheet.field("Unseen", "With MQTT 5.0 or AMQP 1.0, it is told its limit, so its library may hold back a larger message; see --no-advertise.");
         }
         let [sent, received] =
-            [&group.sent, &group.received].map(|it| it.traffic.latest.hour.refused);
+            [&group.sent, &group.received].map(|way| way.traffic.latest.hour.refused);
         self.way("RECEIVED", &group.received);
         self.problems(&group.problems);
         self.refusals(&group.refusals, sent + received);
@@ -154,9 +154,13 @@ impl Details<'_> {
 
         let largest = [
             Some(bytes(way.largest)),
-            way.limit_percent.map(|it| format!("{it}% of the limit")),
-            way.largest_age_seconds.map(|it| format!("{} ago", age(it))),
-            way.largest_address.as_ref().map(|it| format!("to {it}")),
+            way.limit_percent
+                .map(|percent| format!("{percent}% of the limit")),
+            way.largest_age_seconds
+                .map(|seconds| format!("{} ago", age(seconds))),
+            way.largest_address
+                .as_ref()
+                .map(|address| format!("to {address}")),
         ];
         self.sheet
             .field("Largest", &joined(largest.iter().flatten()));
@@ -169,7 +173,7 @@ impl Details<'_> {
         for (label, span) in [("Last hour", Span::Hour), ("Last day", Span::Day)] {
             let peak = way
                 .peak_messages_per_second
-                .map(|it| format!(", peak {} msg/s", count(*span.of(&it))));
+                .map(|peaks| format!(", peak {} msg/s", count(*span.of(&peaks))));
             self.sheet.field(
                 label,
                 &(sums(span.of(&way.traffic.latest)) + &peak.unwrap_or_default()),
@@ -313,8 +317,8 @@ impl Details<'_> {
                 for it in list {
                     let facts = [
                         Some(rates(slot.rate(it.bytes), slot.rate(it.messages))),
-                        it.vhost.as_ref().map(|it| format!("in {it}")),
-                        it.peer.map(|it| format!("from {it}")),
+                        it.vhost.as_ref().map(|vhost| format!("in {vhost}")),
+                        it.peer.map(|peer| format!("from {peer}")),
                     ];
                     self.sheet.field(
                         label,

@@ -127,7 +127,7 @@ impl<'a> Grid<'a> {
     /// Gives the room to the columns by their rank.
     fn fit(&self, columns: &mut [Column], mut room: usize) {
         let mut ranked = Vec::from_iter(columns);
-        ranked.sort_by_key(|it| it.rank);
+        ranked.sort_by_key(|column| column.rank);
         let mut reserved: usize = ranked.iter().map(|column| column.reserve()).sum();
 
         for column in ranked {
@@ -204,10 +204,8 @@ impl Widget for Grid<'_> {
             return;
         }
 
-        let (mut columns, room) = (
-            self.columns(),
-            usize::from(area.width).saturating_sub(MARKER.len()),
-        );
+        let mut columns = self.columns();
+        let room = usize::from(area.width).saturating_sub(MARKER.len());
         match self.shift {
             0 => self.fit(&mut columns, room),
             _ => self.scroll(&mut columns, room),
@@ -216,9 +214,11 @@ impl Widget for Grid<'_> {
 
         let headings = columns
             .iter()
-            .map(|it| self.cell(it, &self.label(it.heading)));
+            .map(|column| self.cell(column, &self.label(column.heading)));
         let rows = self.rows().map(|row| {
-            let cells = columns.iter().map(|it| self.cell(it, row.cell(it.heading)));
+            let cells = columns
+                .iter()
+                .map(|column| self.cell(column, row.cell(column.heading)));
             widgets::Row::new(cells).style(style_of(row.tone))
         });
 

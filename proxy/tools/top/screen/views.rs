@@ -72,7 +72,8 @@ pub(super) fn draw(
 ) {
     let mut listings = listings(scope, view);
     if let (View::Overview, Some(attention)) = (view, listings.first_mut()) {
-        let (all, most) = (attention.rows.len(), usize::from(area.height / 5).max(1));
+        let all = attention.rows.len();
+        let most = usize::from(area.height / 5).max(1);
         if all > most {
             attention.title += &format!(" ({most} of {all}; press 2 for all)");
             attention.rows.truncate(most);

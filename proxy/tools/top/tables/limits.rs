@@ -15,26 +15,28 @@ pub(crate) fn rules<'a>(scope: &Scope<'a>) -> Listing<'a> {
         .rules
         .iter()
         .filter(|it| !it.is_duplicate && scope.filter.keeps(&it.found_by));
-    let rows = kept.map(|it| {
-        let tone = match it.refused.messages + it.would_refuse.messages {
-            0 if it.mark.is_some() || !it.throttled.is_empty() => Tone::Warning,
+    let rows = kept.map(|rule| {
+        let tone = match rule.refused.messages + rule.would_refuse.messages {
+            0 if rule.mark.is_some() || !rule.throttled.is_empty() => Tone::Warning,
             over_limit => Tone::of(over_limit),
         };
-        let largest = match it.largest {
+        let largest = match rule.largest {
             0 => "-".to_owned(),
-            size => dated(size, it.largest_age_seconds),
+            size => dated(size, rule.largest_age_seconds),
         };
         let cells = [
-            (RULE, it.rule.clone()),
+            (RULE, rule.rule.clone()),
             (
                 LIMIT,
-                it.amount.clone().unwrap_or_else(|| (scope.limit)(it.limit)),
+                rule.amount
+                    .clone()
+                    .unwrap_or_else(|| (scope.limit)(rule.limit)),
             ),
             (LARGEST, largest),
-            (APPLIED, it.applied.clone()),
-            (OVER_IN_WORDS, over(it)),
+            (APPLIED, rule.applied.clone()),
+            (OVER_IN_WORDS, over(rule)),
         ];
-        Row::new((&it.rule, &it.kind), Subject::Rule(it), tone, cells)
+        Row::new((&rule.rule, &rule.kind), Subject::Rule(rule), tone, cells)
     });
 
     let mut title = "RULES".to_owned();
@@ -88,22 +90,22 @@ pub(crate) fn largest<'a>(scope: &Scope<'a>) -> Listing<'a> {
         .filter
         .rows(&scope.full.report.largest, &scope.full.search.largest)
         .into_iter();
-    let rows = kept.map(|it| {
+    let rows = kept.map(|entry| {
         let cells = [
-            (CLIENT, scope.name(&it.client)),
-            (FROM, it.client.peer.to_string()),
-            (ADDRESS, it.address.clone()),
-            (DIRECTION, it.direction.clone()),
-            (SIZE, bytes(it.size)),
-            (LIMIT, (scope.limit)(it.limit)),
-            (RULE, it.rule.clone()),
-            (AGO, age(it.age_seconds)),
+            (CLIENT, scope.name(&entry.client)),
+            (FROM, entry.client.peer.to_string()),
+            (ADDRESS, entry.address.clone()),
+            (DIRECTION, entry.direction.clone()),
+            (SIZE, bytes(entry.size)),
+            (LIMIT, (scope.limit)(entry.limit)),
+            (RULE, entry.rule.clone()),
+            (AGO, age(entry.age_seconds)),
         ];
-        let cells = cells.into_iter().chain(scope.vhosts(&it.client.vhost));
-        let sender = it.client.user.as_ref().unwrap_or(&it.client.name);
+        let cells = cells.into_iter().chain(scope.vhosts(&entry.client.vhost));
+        let sender = entry.client.user.as_ref().unwrap_or(&entry.client.name);
         Row::new(
-            (sender, &it.client.vhost, &it.address, &it.rule),
-            Subject::Message(it),
+            (sender, &entry.client.vhost, &entry.address, &entry.rule),
+            Subject::Message(entry),
             Tone::Plain,
             cells,
         )
@@ -150,8 +152,9 @@ pub(crate) fn other_limits<'a>(scope: &Scope<'a>) -> Listing<'a> {
             .clients
             .iter()
             .filter(|it| scope.filter.keeps_name(&it.name));
-        let clients =
-            Vec::from_iter(clients.map(|it| format!("{} ({})", it.name, count(it.messages))));
+        let clients = Vec::from_iter(
+            clients.map(|client| format!("{} ({})", client.name, count(client.messages))),
+        );
         let refused = |span: Span| {
             let covered = *span.of(&full.report.covered_seconds);
             let bound = match full.reload_age_seconds {
@@ -177,7 +180,9 @@ pub(crate) fn other_limits<'a>(scope: &Scope<'a>) -> Listing<'a> {
     }
     // Unless the numbers are exact, they need the verdicts under the default in force, which a reload forgets.
     let covered = full.report.covered_seconds.day;
-    if let Some(seconds) = full.reload_age_seconds.filter(|&it| it <= covered)
+    if let Some(seconds) = full
+        .reload_age_seconds
+        .filter(|&seconds| seconds <= covered)
         && exact_from > 0
         && traffic.limit > 0
     {

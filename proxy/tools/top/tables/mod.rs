@@ -194,8 +194,8 @@ pub(super) fn headline(full: &FullReport) -> String {
         let mut ages = vec![age(newest.age_seconds), age(oldest.age_seconds)];
         ages.dedup();
         let nodes = HashSet::<&str>::from_iter(full.sources.iter().map(|it| &*it.node));
-        let [snapshots, nodes] =
-            [(full.sources.len(), "snapshot"), (nodes.len(), "node")].map(|(n, it)| counted(n, it));
+        let [snapshots, nodes] = [(full.sources.len(), "snapshot"), (nodes.len(), "node")]
+            .map(|(n, noun)| counted(n, noun));
         return format!(
             "{snapshots} of {nodes}, taken {} ago{mode}",
             ages.join(" to ")

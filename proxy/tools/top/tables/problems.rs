@@ -9,32 +9,37 @@ use crate::tools::top::query::Span;
 
 pub(crate) fn attention<'a>(scope: &Scope<'a>) -> Listing<'a> {
     let all = &scope.full.attention;
-    let rows = Vec::from_iter(scope.filter.attention(all).into_iter().map(|it| {
-        let name = if it.name.is_empty() {
+    let rows = Vec::from_iter(scope.filter.attention(all).into_iter().map(|entry| {
+        let name = if entry.name.is_empty() {
             "(site)"
         } else {
-            &it.name
+            &entry.name
         };
         let cells = [
             (
                 WHO,
-                name.to_owned() + if it.several_clients { SEVERAL } else { "" },
+                name.to_owned() + if entry.several_clients { SEVERAL } else { "" },
             ),
-            (WHAT, it.summary.clone()),
-            (AGO, it.age_seconds.map_or("-".into(), age)),
-            (DETAIL, it.detail.clone()),
+            (WHAT, entry.summary.clone()),
+            (AGO, entry.age_seconds.map_or("-".into(), age)),
+            (DETAIL, entry.detail.clone()),
         ];
 
-        let tone = match it.severity {
+        let tone = match entry.severity {
             Severity::Alarm => Tone::Alarm,
             Severity::Warning => Tone::Warning,
         };
-        let lasting = if it.kind == Concern::Problem {
-            &it.summary
+        let lasting = if entry.kind == Concern::Problem {
+            &entry.summary
         } else {
-            &it.name
+            &entry.name
         };
-        Row::new((it.kind, lasting), Subject::Attention(it), tone, cells)
+        Row::new(
+            (entry.kind, lasting),
+            Subject::Attention(entry),
+            tone,
+            cells,
+        )
     }));
 
     let title = match all.len().saturating_sub(rows.len()) {
@@ -55,12 +60,12 @@ pub(crate) fn problems<'a>(scope: &Scope<'a>) -> Listing<'a> {
         .filter
         .rows(&scope.full.problems, &scope.full.search.problems)
         .into_iter();
-    let oversized = kept_oversized(scope).map(|it| match it.dry_run {
+    let oversized = kept_oversized(scope).map(|entry| match entry.dry_run {
         true => "messages over their limit",
         false => "messages refused",
     });
     let mut kinds = Vec::new();
-    for kind in kept.clone().map(|it| &*it.kind).chain(oversized) {
+    for kind in kept.clone().map(|problem| &*problem.kind).chain(oversized) {
         if !kinds.contains(&kind) {
             kinds.push(kind);
         }
@@ -73,21 +78,21 @@ pub(crate) fn problems<'a>(scope: &Scope<'a>) -> Listing<'a> {
         });
     }
 
-    let rows = kept.map(|it| {
-        let peer = it.peer.map(|it| it.to_string());
-        let client = Vec::from_iter(it.client.iter().cloned().chain(peer));
+    let rows = kept.map(|problem| {
+        let peer = problem.peer.map(|peer| peer.to_string());
+        let client = Vec::from_iter(problem.client.iter().cloned().chain(peer));
         let cells = [
             (CLIENT, client.join(" ")),
-            (PROBLEM, it.kind.clone()),
-            (DETAIL, it.text.clone()),
-            (COUNT, count(it.count)),
-            (AGO, age(it.age_seconds)),
+            (PROBLEM, problem.kind.clone()),
+            (DETAIL, problem.text.clone()),
+            (COUNT, count(problem.count)),
+            (AGO, age(problem.age_seconds)),
         ];
         let cells = cells
             .into_iter()
-            .chain(it.node.clone().map(|it| (NODE, it)));
+            .chain(problem.node.clone().map(|node| (NODE, node)));
         Row::new(
-            (&it.kind, client.first(), &it.text),
+            (&problem.kind, client.first(), &problem.text),
             Subject::Cells,
             Tone::Plain,
             cells,
@@ -117,9 +122,10 @@ pub(crate) fn problems<'a>(scope: &Scope<'a>) -> Listing<'a> {
 }
 
 pub(crate) fn oversized<'a>(scope: &Scope<'a>) -> Listing<'a> {
-    let rows = kept_oversized(scope).map(|it| {
-        let (message, client) = (&it.message, &it.message.client);
-        let name = scope.name(client) + if it.several_clients { SEVERAL } else { "" };
+    let rows = kept_oversized(scope).map(|entry| {
+        let message = &entry.message;
+        let client = &entry.message.client;
+        let name = scope.name(client) + if entry.several_clients { SEVERAL } else { "" };
         // The IP address is also the name of a client that has no other.
         let with_address = match client.peer.to_string() {
             address if address == client.name => address,
@@ -135,14 +141,14 @@ pub(crate) fn oversized<'a>(scope: &Scope<'a>) -> Listing<'a> {
             (SIZE, bytes(message.size)),
             (LIMIT, (scope.limit)(message.limit)),
             (RULE, message.rule.clone()),
-            (RESULT, result(it).to_owned()),
+            (RESULT, result(entry).to_owned()),
             (COUNT, count(message.messages)),
             (AGO, age(message.age_seconds)),
         ];
         let cells = cells
             .into_iter()
             .chain(scope.vhosts(&client.vhost))
-            .chain(it.node.clone().map(|it| (NODE, it)));
+            .chain(entry.node.clone().map(|node| (NODE, node)));
 
         let sender = client.user.as_ref().unwrap_or(&client.name);
         let key = (
@@ -150,9 +156,9 @@ pub(crate) fn oversized<'a>(scope: &Scope<'a>) -> Listing<'a> {
             &client.vhost,
             &message.address,
             &message.rule,
-            it.dry_run,
+            entry.dry_run,
         );
-        let tone = if it.dry_run {
+        let tone = if entry.dry_run {
             Tone::Warning
         } else {
             Tone::Alarm

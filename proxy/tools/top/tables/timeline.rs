@@ -113,23 +113,23 @@ pub(crate) fn busiest<'a>(scope: &Scope<'a>, slot: &SlotReport) -> Vec<Listing<'
         };
         let bound = bound(unknown.messages > 0);
 
-        let rows = busy.iter().take(RANKED).map(|it| {
+        let rows = busy.iter().take(RANKED).map(|party| {
             let cells = [
-                (heading, it.name.clone()),
+                (heading, party.name.clone()),
                 (
                     BYTE_RATE,
-                    format!("{bound}{}", byte_rate(slot.rate(it.bytes))),
+                    format!("{bound}{}", byte_rate(slot.rate(party.bytes))),
                 ),
                 (
                     MESSAGE_RATE,
-                    format!("{bound}{}", message_rate(slot.rate(it.messages)))
+                    format!("{bound}{}", message_rate(slot.rate(party.messages)))
                         .replace("≥<0.1", ">0"),
                 ),
             ];
             let cells = cells
                 .into_iter()
-                .chain(it.peer.map(|it| (FROM, it.to_string())));
-            Row::new(&it.name, Subject::Cells, Tone::Plain, cells)
+                .chain(party.peer.map(|peer| (FROM, peer.to_string())));
+            Row::new(&party.name, Subject::Cells, Tone::Plain, cells)
         });
 
         Listing {

@@ -27,7 +27,7 @@ fn groups<'a>(scope: &Scope<'a>, heading: Heading, groups: &[&'a GroupReport]) -
         Sort::Now(measure) if scope.full.now.is_none() => measure.pick(Sort::Bytes, Sort::Messages),
         sort => sort,
     };
-    let mut rows = Vec::from_iter(groups.iter().map(|it| group(scope, heading, it, sort)));
+    let mut rows = Vec::from_iter(groups.iter().map(|row| group(scope, heading, row, sort)));
     rows.sort_by_key(|(order, _)| Reverse(*order));
     let (volume, opposite) = match query.direction {
         Direction::ToBroker => (SENT, RECEIVED),
@@ -126,16 +126,16 @@ fn group<'a>(
     let span = scope.query.span;
     let way = group.way(scope.query.direction);
     let [sent, received, own] =
-        [&group.sent, &group.received, way].map(|it| span.of(&it.traffic.latest));
+        [&group.sent, &group.received, way].map(|way| span.of(&way.traffic.latest));
     let messages = sent.messages + received.messages;
     let over_limit = sent.refused + received.refused;
-    let per_second = way.peak_messages_per_second.map(|it| *span.of(&it));
-    let is_earlier = way.largest_is_earlier.is_some_and(|it| *span.of(&it));
+    let per_second = way.peak_messages_per_second.map(|peaks| *span.of(&peaks));
+    let is_earlier = way.largest_is_earlier.is_some_and(|spans| *span.of(&spans));
     let percent = way.limit_percent.filter(|_| !is_earlier);
     let order = match sort {
         Sort::Now(measure) => {
-            let rate = way.now.map_or(0.0, |it| {
-                measure.pick(it.bytes_per_second, it.messages_per_second)
+            let rate = way.now.map_or(0.0, |now| {
+                measure.pick(now.bytes_per_second, now.messages_per_second)
             });
             (rate * 100.0) as u64
         }
@@ -182,10 +182,10 @@ fn group<'a>(
         (SENT, marked(bytes(sent.bytes))),
         (RECEIVED, marked(bytes(received.bytes))),
     ];
-    let rates = way.now.into_iter().flat_map(|it| {
+    let rates = way.now.into_iter().flat_map(|now| {
         [
-            (NOW, byte_rate(it.bytes_per_second)),
-            (MESSAGES_NOW, message_rate(it.messages_per_second)),
+            (NOW, byte_rate(now.bytes_per_second)),
+            (MESSAGES_NOW, message_rate(now.messages_per_second)),
         ]
     });
     let cells = cells
@@ -222,21 +222,21 @@ fn group<'a>(
 
 pub(crate) fn addresses<'a>(scope: &Scope<'a>) -> Listing<'a> {
     let kept = scope.filter.addresses(&scope.full.by_address).into_iter();
-    let rows = kept.map(|it| {
+    let rows = kept.map(|entry| {
         let cells = [
-            (ADDRESS, it.address.clone()),
-            (USERS, listed(&it.users)),
-            (LARGEST, dated(it.largest, it.largest_age_seconds)),
-            (LIMIT, (scope.limit)(it.limit)),
-            (SHARE, share(it.limit_percent)),
-            (RULE, it.rule.clone()),
-            (OVER, count(it.over_limit)),
+            (ADDRESS, entry.address.clone()),
+            (USERS, listed(&entry.users)),
+            (LARGEST, dated(entry.largest, entry.largest_age_seconds)),
+            (LIMIT, (scope.limit)(entry.limit)),
+            (SHARE, share(entry.limit_percent)),
+            (RULE, entry.rule.clone()),
+            (OVER, count(entry.over_limit)),
         ];
-        let cells = cells.into_iter().chain(scope.vhosts(&it.vhosts));
+        let cells = cells.into_iter().chain(scope.vhosts(&entry.vhosts));
         Row::new(
-            &it.address,
-            Subject::Address(it),
-            Tone::of(it.over_limit),
+            &entry.address,
+            Subject::Address(entry),
+            Tone::of(entry.over_limit),
             cells,
         )
     });

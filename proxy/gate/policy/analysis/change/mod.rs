@@ -104,11 +104,12 @@ impl<'a> Comparison<'a> {
         is_wanted: impl Fn(&Limit) -> bool,
     ) -> Vec<Lowering<'a>> {
         let [today, afterwards] =
-            [&self.now, &self.then].map(|it| Matcher::new(it.policy, messages));
+            [&self.now, &self.then].map(|table| Matcher::new(table.policy, messages));
         let mut removed = None;
         let mut found = Vec::new();
         for (new, twin) in self.then.rules.iter().zip(&self.then.twins) {
-            let (limit, ceiling) = (new.entry.rule.limit(), new.entry.ceiling());
+            let limit = new.entry.rule.limit();
+            let ceiling = new.entry.ceiling();
             if ceiling >= largest || afterwards.matches(new) == Match::None || !is_wanted(limit) {
                 continue;
             }
@@ -120,7 +121,7 @@ impl<'a> Comparison<'a> {
                     self.now
                         .rules
                         .iter()
-                        .filter(|it| self.now.is_wider(it, messages)),
+                        .filter(|rule| self.now.is_wider(rule, messages)),
                 )
             });
 
@@ -180,7 +181,7 @@ impl<'a> Comparison<'a> {
                 .then
                 .rules
                 .get(*self.then.by_selectors.get(rule.selectors())?)?;
-            let found = Some(matcher.matches(listed)).filter(|it| *it != Match::None)?;
+            let found = Some(matcher.matches(listed)).filter(|found| *found != Match::None)?;
             let repeated = (listed.entry.rule != rule).then_some(listed);
             Some(
                 match matcher.winner_over(listed, &self.then.rules).or(repeated) {
@@ -239,11 +240,11 @@ impl<'a> Comparison<'a> {
             [(&self.now, &self.then, old), (&self.then, &self.now, new)]
                 .into_iter()
                 .all(|(table, other, own)| {
-                    !table.rules.iter().any(|it| {
-                        (&it.entry.extent.worst, it.entry.id)
+                    !table.rules.iter().any(|rule| {
+                        (&rule.entry.extent.worst, rule.entry.id)
                             < (&own.entry.extent.best, own.entry.id)
-                            && it.entry.extent.covers(&both, &self.members)
-                            && !other.has_further_clients(it, messages)
+                            && rule.entry.extent.covers(&both, &self.members)
+                            && !other.has_further_clients(rule, messages)
                     })
                 })
         })

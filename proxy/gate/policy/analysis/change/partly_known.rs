@@ -148,22 +148,22 @@ impl<'a> Matcher<'a> {
 
         let covering = list
             .iter()
-            .filter(|it| it.entry.extent.best <= own.0 && self.matches(it) == Match::All);
-        let ranked = covering.map(|it| {
+            .filter(|rule| rule.entry.extent.best <= own.0 && self.matches(rule) == Match::All);
+        let ranked = covering.map(|rule| {
             (
                 (
-                    self.precedence(it)
-                        .unwrap_or_else(|| it.entry.extent.worst.clone()),
-                    it.entry.id,
+                    self.precedence(rule)
+                        .unwrap_or_else(|| rule.entry.extent.worst.clone()),
+                    rule.entry.id,
                 ),
-                it,
+                rule,
             )
         });
 
         ranked
             .filter(|(rank, _)| *rank < own)
             .min_by(|a, b| a.0.cmp(&b.0))
-            .map(|(_, it)| it)
+            .map(|(_, rule)| rule)
     }
 
     /// The precedence of a rule, unless it depends on something hidden.

@@ -34,15 +34,16 @@ pub(super) fn hints<'a, R: AnyRule, V>(
         found
             .into_iter()
             .flatten()
-            .filter_map(move |it| match it.why {
+            .filter_map(move |shadowed| match shadowed.why {
                 Shadow::Behind { winner, .. } if highest(winner) == Some(name) => {
-                    Some((it.id, it.rule, winner))
+                    Some((shadowed.id, shadowed.rule, winner))
                 }
                 _ => None,
             })
     };
     let hint = |effect: &str, winner: &dyn AnyRule| {
-        let (remedy, winner) = (remedy(winner), winner.text());
+        let remedy = remedy(winner);
+        let winner = winner.text();
         format!("{effect}: it is shadowed by {winner}, which has precedence; {remedy}")
     };
 

@@ -51,7 +51,9 @@ impl Question<'_> {
         let is_default_chosen =
             chosen.is_some_and(|id| rules.get(id.index()).is_some_and(R::is_default));
 
-        let (mut matching, mut others, mut defaults) = (Vec::new(), Vec::new(), Vec::new());
+        let mut matching = Vec::new();
+        let mut others = Vec::new();
+        let mut defaults = Vec::new();
         for (id, rule) in with_ids(rules).filter(|&(id, _)| Some(id) != chosen) {
             if let Some(later) = precedence_for(id, rule) {
                 let first = first.as_ref().filter(|&first| *first < later);
@@ -64,11 +66,11 @@ impl Question<'_> {
                 continue;
             }
 
-            let mismatches = rule.selectors().iter().filter(|it| match it {
+            let mismatches = rule.selectors().iter().filter(|selector| match selector {
                 Selector::Address(pattern) => {
                     address_fit(pattern, self.address, self.syntax).is_none()
                 }
-                _ => !client.matches(it),
+                _ => !client.matches(selector),
             });
             others.push((rule, self.describe(mismatches)));
         }
@@ -163,7 +165,8 @@ impl Policy {
             limit = winner.limit();
         }
 
-        let raised = address.and_then(|it| limits.management(direction, chosen, it.as_bytes()));
+        let raised =
+            address.and_then(|address| limits.management(direction, chosen, address.as_bytes()));
         if let Some(least) = raised.and(self.options.management.as_ref()) {
             matching.insert(0, (limit, MANAGEMENT.to_owned()));
             limit = lasting(least);

@@ -165,7 +165,11 @@ pub(super) fn find_assuming<'a, R: AnyRule, V>(
         members.entry(&group.name).or_default().extend(&group.users);
     }
 
-    let cost = syntaxes.iter().map(|&it| set.cost(it)).max().unwrap_or(0);
+    let cost = syntaxes
+        .iter()
+        .map(|&syntax| set.cost(syntax))
+        .max()
+        .unwrap_or(0);
     let comparisons = MIN_COMPARISONS.max(COMPARISONS_PER_RULE * rules.len());
     let needed = SPARE_LOOKUPS + DEPTHS.len() * syntaxes.len() * rules.len();
     let mut search = Search {
@@ -198,7 +202,10 @@ impl<V> Search<'_, V> {
     /// Why a rule never applies; `None` if it may apply.
     fn shadow<'r>(&mut self, id: RuleId, rules: &'r [impl AnyRule]) -> Option<Shadow<'r>> {
         let rule = rules.get(id.index())?;
-        let (mut network, mut client, mut user, mut vhost) = (None, None, None, None);
+        let mut network = None;
+        let mut client = None;
+        let mut user = None;
+        let mut vhost = None;
         let mut any_user = None;
         match self.assumed {
             Assumed::Nothing => {}
@@ -221,8 +228,8 @@ impl<V> Search<'_, V> {
         let members = rule
             .group()
             .filter(|_| user.is_none())
-            .and_then(|it| self.members.get(it));
-        let users = members.into_iter().flatten().map(|&it| Some(it));
+            .and_then(|group| self.members.get(group));
+        let users = members.into_iter().flatten().map(|&member| Some(member));
         let has_depth = vhost.is_some_and(|it| it.text().contains('#'))
             || pattern.is_some_and(|it| it.text().contains(['#', '*', '>']));
         let depths = DEPTHS.iter().take(if has_depth { DEPTHS.len() } else { 1 });
@@ -232,7 +239,8 @@ impl<V> Search<'_, V> {
         let mut shadow = None;
         for user in users.chain(members.is_none().then_some(user)) {
             for &depth in depths.clone() {
-                let (user, vhost) = (user.map(name), vhost.map(|it| words(it.text(), '.', depth)));
+                let user = user.map(name);
+                let vhost = vhost.map(|it| words(it.text(), '.', depth));
                 let who = Identity {
                     peer: None,
                     vhost: vhost.as_deref(),
@@ -240,7 +248,7 @@ impl<V> Search<'_, V> {
                     client: client.as_deref(),
                 };
                 for (syntax, address) in addresses(pattern, self.syntaxes, depth) {
-                    let mut peer = network.map(|it| it.broadcast());
+                    let mut peer = network.map(|network| network.broadcast());
                     // A winner for a part of the network says nothing about the rest, so the search goes on below it.
                     let (client, first) = loop {
                         self.lookups = self.lookups.checked_sub(1)?;
@@ -250,16 +258,17 @@ impl<V> Search<'_, V> {
                             .clients()
                             .know(Reading::complete(Identity { peer, ..who }));
                         let first = self.set.first(&client, address.as_bytes(), syntax);
-                        let winner = first.and_then(|it| rules.get(it.index()));
+                        let winner = first.and_then(|id| rules.get(id.index()));
                         peer = winner
                             .zip(network)
-                            .and_then(|(it, own)| address_below(it, own));
+                            .and_then(|(winner, own)| address_below(winner, own));
                         if peer.is_none() {
                             break (client, first);
                         }
                     };
 
-                    if let Some(group) = rule.group().filter(|it| client.fit_in(it).is_none()) {
+                    if let Some(group) = rule.group().filter(|group| client.fit_in(group).is_none())
+                    {
                         return are_names.then_some(Shadow::NotInGroup(group));
                     }
                     let Some(first) = first else {
@@ -310,7 +319,9 @@ fn addresses(
 ) -> impl Iterator<Item = (AddressSyntax, String)> {
     let any = move || format!("{UNNAMED}{}", format!("/{UNNAMED}.{UNNAMED}").repeat(depth));
     syntaxes.iter().flat_map(move |&syntax| {
-        let readings = pattern.into_iter().flat_map(move |it| it.readings(syntax));
+        let readings = pattern
+            .into_iter()
+            .flat_map(move |pattern| pattern.readings(syntax));
         let examples = readings.filter_map(move |(pattern, _)| {
             let canonical = pattern.canonical();
             let text = match (syntax, pattern.routed_topics()) {
@@ -331,7 +342,7 @@ fn addresses(
 
         examples
             .chain(pattern.is_none().then(any))
-            .map(move |it| (syntax, it))
+            .map(move |example| (syntax, example))
     })
 }
 

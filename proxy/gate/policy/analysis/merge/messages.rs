@@ -25,8 +25,11 @@ impl Messages {
         groups: &[Group],
     ) -> Option<Self> {
         let mut known = HashSet::new();
-        let (mut peers, mut vhosts, mut users) = (Vec::new(), Vec::new(), Vec::new());
-        let (mut client_ids, mut patterns) = (Vec::new(), Vec::new());
+        let mut peers = Vec::new();
+        let mut vhosts = Vec::new();
+        let mut users = Vec::new();
+        let mut client_ids = Vec::new();
+        let mut patterns = Vec::new();
         for selector in selectors.filter(|&it| known.insert(it)) {
             match selector {
                 Selector::Peer(network) => peers.extend(boundaries(network)),

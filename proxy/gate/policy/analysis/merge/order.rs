@@ -20,7 +20,8 @@ pub(super) fn in_order<'a>(
     lists: &[(&'a [Rule], Option<u64>)],
     members: &Members<'_>,
 ) -> Vec<&'a Rule> {
-    let (mut all, mut known) = (Vec::<&Rule>::new(), HashSet::new());
+    let mut all = Vec::<&Rule>::new();
+    let mut known = HashSet::new();
     let entry = |rule| Entry::new(RuleId::at(0), rule);
     let is_pattern = |rule: &&Rule| {
         rule.selectors()
@@ -43,7 +44,7 @@ pub(super) fn in_order<'a>(
                     && (other.extent.covers(&own.extent, members) || is_larger())
             });
 
-            let at = passed.and_then(|passed| all.iter().position(|it| *it == passed.rule));
+            let at = passed.and_then(|passed| all.iter().position(|other| *other == passed.rule));
             all.insert(at.unwrap_or(all.len()), rule);
         }
     }

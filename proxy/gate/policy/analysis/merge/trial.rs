@@ -97,9 +97,10 @@ fn compare(
     let lists = Vec::from_iter(lists.iter().copied().map(Compiled::new));
     let merged = Compiled::new(merged);
 
-    let (mut found, mut known) = (Vec::new(), HashSet::new());
+    let mut found = Vec::new();
+    let mut known = HashSet::new();
     for (syntax, who, addresses) in messages.by_client() {
-        let lists = Vec::from_iter(lists.iter().map(|it| it.for_client(&who, syntax)));
+        let lists = Vec::from_iter(lists.iter().map(|list| list.for_client(&who, syntax)));
         let merged = merged.for_client(&who, syntax);
         for address in addresses {
             let limits = lists.iter().filter_map(|it| it.limit(address));
@@ -116,7 +117,7 @@ fn compare(
 
             let rule = merged.rule_id(address);
             let united = rule.and_then(|id| union.get(id.index()));
-            if united.is_some_and(|it| is_own_name(it, &lists, address)) {
+            if united.is_some_and(|limit| is_own_name(limit, &lists, address)) {
                 continue;
             }
             if known.insert((rule, effect, syntax)) {

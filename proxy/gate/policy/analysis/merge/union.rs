@@ -164,7 +164,10 @@ impl<'a, 'm> Union<'a, 'm> {
 
     /// Finds the size of a rule, and adds a rule for each part of it that needs another size.
     fn size(&mut self, own: &Candidate<'a>, lists: &Lists<'a>) -> UnitedRule<'a> {
-        let stances = lists.lists.iter().map(|it| it.stance(own, self.members));
+        let stances = lists
+            .lists
+            .iter()
+            .map(|list| list.stance(own, self.members));
         let mut stances = Vec::from_iter(stances);
         let mut raised_for = own.inexact_for;
         let least = raised_for.map_or(0, |rival| rival.limit().ceiling());

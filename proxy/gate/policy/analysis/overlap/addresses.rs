@@ -36,8 +36,9 @@ pub(super) struct Address {
 
 impl Address {
     pub(super) fn new(pattern: &AddressPattern) -> Self {
-        let (mut spellings, mut keys) = (Vec::new(), Vec::new());
-        let readings = pattern.readings(AddressSyntax::Name).map(|(it, _)| it);
+        let mut spellings = Vec::new();
+        let mut keys = Vec::new();
+        let readings = pattern.readings(AddressSyntax::Name).map(|(path, _)| path);
         for reading in readings.chain(further_keys(pattern)) {
             for text in [reading.with_hash().into_owned(), reading.canonical()] {
                 let text = text.rsplit("://").next().unwrap_or_default();
@@ -61,8 +62,8 @@ impl Address {
             [path]
                 if path.kind == AddressKind::Both && path.is_filter && !path.text.contains('.') =>
             {
-                let levels = path.text.split('/').take_while(|it| *it != "#");
-                Vec::from_iter(levels.map(|it| (it != "+").then(|| it.into())))
+                let levels = path.text.split('/').take_while(|level| *level != "#");
+                Vec::from_iter(levels.map(|level| (level != "+").then(|| level.into())))
             }
             _ => Vec::new(),
         };
@@ -115,7 +116,7 @@ impl Address {
             let routed = pairs(own.routed.as_slice(), &theirs.paths);
             for (routed, path) in routed.filter(|(_, path)| own.is_routed_by(path)) {
                 // The key of a topic has dots instead of slashes.
-                let is_topic = |it: &Path| it.text.matches('/').count() == 1;
+                let is_topic = |path: &Path| path.text.matches('/').count() == 1;
                 found.extend(routed.shared(path)?.into_iter().filter(is_topic));
             }
         }

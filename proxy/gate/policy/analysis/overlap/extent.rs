@@ -107,15 +107,20 @@ impl<'a> Extent<'a> {
             _ => None,
         });
         if let Some((group, user)) = group_of(&self.selectors).zip(user) {
-            let entries = members.of(group).filter(|it| matches_user(it, user));
-            worst.member = entries.map(|it| Fit::of(it.wildcard())).max();
+            let entries = members
+                .of(group)
+                .filter(|member| matches_user(member, user));
+            worst.member = entries.map(|member| Fit::of(member.wildcard())).max();
             best.member = worst.member;
         }
 
         // A bare name is less specific for the routing keys of its exchange than for its queue and its topic.
         let is_bare = address_of(&self.selectors).is_some_and(|it| !it.text().contains('/'));
         let is_for_keys = |address: &Address| {
-            let covers = |keys: Extent<'_>| keys.address().is_some_and(|it| it.covers(address));
+            let covers = |keys: Extent<'_>| {
+                keys.address()
+                    .is_some_and(|pattern| pattern.covers(address))
+            };
             address.is_only_for_exchanges() || self.for_further_keys().is_some_and(covers)
         };
         match narrow.address() {
@@ -202,10 +207,11 @@ impl<'a> Extent<'a> {
             all = each_with(&all, &users);
         }
 
-        let has_vhost = |it: &Self| {
-            it.selectors
+        let has_vhost = |extent: &Self| {
+            extent
+                .selectors
                 .iter()
-                .any(|it| matches!(it, Selector::Vhost(_)))
+                .any(|selector| matches!(selector, Selector::Vhost(_)))
         };
         let own_group = group_of(&self.selectors);
         let dropped_group = own_group.and(group_of(&other.selectors));
@@ -250,15 +256,17 @@ impl<'a> Extent<'a> {
                 } else if a.covers(b) {
                     Some(vec![theirs.clone()])
                 } else {
-                    parsed(a.shared(b), |it| AddressPattern::new(it).ok().map(Address))
+                    parsed(a.shared(b), |text| {
+                        AddressPattern::new(text).ok().map(Address)
+                    })
                 }
             }
-            (Client(a), Client(b)) => parsed(shared_globs(a.text(), b.text()), |it| {
-                Glob::new(it).ok().map(Client)
+            (Client(a), Client(b)) => parsed(shared_globs(a.text(), b.text()), |text| {
+                Glob::new(text).ok().map(Client)
             }),
-            (User(a), User(b)) => parsed(shared_users(a, b), |it| Glob::new(it).ok().map(User)),
-            (Vhost(a), Vhost(b)) => parsed(shared_vhosts(a.text(), b.text()), |it| {
-                VhostPattern::new(it).ok().map(Vhost)
+            (User(a), User(b)) => parsed(shared_users(a, b), |text| Glob::new(text).ok().map(User)),
+            (Vhost(a), Vhost(b)) => parsed(shared_vhosts(a.text(), b.text()), |text| {
+                VhostPattern::new(text).ok().map(Vhost)
             }),
             _ => None,
         }

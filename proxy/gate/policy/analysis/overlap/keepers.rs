@@ -58,9 +58,9 @@ impl<'a> RulesInForce<'a> {
         let new = Extent::new(selectors);
         // A file may have 100,000 rules, so only those that matter are kept.
         let entries = || with_ids(self.rules).map(|(id, rule)| Entry::new(id, rule));
-        let overlaps = |it: &Entry<'_>| new.may_overlap(&it.extent, &self.members);
+        let overlaps = |entry: &Entry<'_>| new.may_overlap(&entry.extent, &self.members);
         let outranked = entries()
-            .filter(|it| new.best < it.extent.worst)
+            .filter(|entry| new.best < entry.extent.worst)
             .filter(overlaps);
         match outranked.take(MAX_KEEPERS + 1).count() {
             0 => return Some(Vec::new()),
@@ -71,7 +71,7 @@ impl<'a> RulesInForce<'a> {
         // No keeper has a higher rank than the new rule, so none can outrank a rule with a higher one.
         let rank = |selectors: &[Selector]| selectors.first().map_or(0, Selector::rank);
         let related = entries()
-            .filter(|it| rank(it.rule.selectors()) <= rank(selectors))
+            .filter(|entry| rank(entry.rule.selectors()) <= rank(selectors))
             .filter(overlaps);
         let search = Search {
             entries: related.take(MAX_RELATED + 1).collect(),
@@ -160,7 +160,7 @@ impl<'a> Search<'a> {
         keepers: &mut Vec<(Extent<'a>, &'s Entry<'a>)>,
     ) -> Option<()> {
         // With the same precedence, a rule in force comes first.
-        let outranked = rivals(&self.entries, kept).filter(|it| added.best < it.extent.worst);
+        let outranked = rivals(&self.entries, kept).filter(|rival| added.best < rival.extent.worst);
         for rival in outranked {
             if kept.is_some_and(|kept| keep_their_order(rival, kept, added)) {
                 continue;
@@ -174,7 +174,7 @@ impl<'a> Search<'a> {
                 let first = cover(&self.entries, &part, self.members)?;
                 let is_known = keepers
                     .iter()
-                    .any(|(it, _)| it.selectors() == part.selectors());
+                    .any(|(keeper, _)| keeper.selectors() == part.selectors());
                 // A rule in force that is not outranked needs no keeper.
                 if !is_known && added.best < first.extent.worst {
                     keepers.push((part, first));

@@ -29,7 +29,8 @@ pub(super) enum AddressKind {
 
 /// The paths of a pattern, and the path of its topics as routing keys of the MQTT exchange.
 pub(super) fn paths(pattern: &AddressPattern) -> (Vec<Path>, Option<Path>) {
-    let (written, canonical) = (pattern.with_hash(), pattern.canonical());
+    let written = pattern.with_hash();
+    let canonical = pattern.canonical();
     let is_filter = pattern.has_word_wildcards();
     let path = |kind, text: &str| Path {
         text: text.replace('*', if is_filter { "+" } else { "*" }),

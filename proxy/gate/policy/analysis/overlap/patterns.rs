@@ -84,7 +84,7 @@ pub(super) fn shared_globs(one: &str, other: &str) -> Shared {
         }
     }
 
-    let [one, other] = [one, other].map(|it| Vec::from_iter(it.chars()));
+    let [one, other] = [one, other].map(|glob| Vec::from_iter(glob.chars()));
     // The result for each pair of suffixes follows from those for shorter ones. Both rows are indexed by the
     // length of the suffix of `other`; `below` is for the suffix of `one` that is one character shorter.
     let mut below = Vec::<Vec<String>>::new();
@@ -104,14 +104,14 @@ pub(super) fn shared_globs(one: &str, other: &str) -> Shared {
                 (None, None) => vec![String::new()],
                 (Some('*'), Some('*')) => after_own
                     .chain(after_theirs)
-                    .map(|it| with('*', it))
+                    .map(|rest| with('*', rest))
                     .collect(),
                 (Some('*'), Some(&next)) => after_theirs
-                    .map(|it| with(next, it))
+                    .map(|rest| with(next, rest))
                     .chain(after_own.cloned())
                     .collect(),
                 (Some(&next), Some('*')) => after_own
-                    .map(|it| with(next, it))
+                    .map(|rest| with(next, rest))
                     .chain(after_theirs.cloned())
                     .collect(),
                 (Some('*'), None) => after_own.cloned().collect(),
@@ -119,11 +119,11 @@ pub(super) fn shared_globs(one: &str, other: &str) -> Shared {
                 (Some(&next), _) if own == theirs => after_both
                     .into_iter()
                     .flatten()
-                    .map(|it| with(next, it))
+                    .map(|rest| with(next, rest))
                     .collect(),
                 _ => Vec::new(),
             };
-            row.push(Some(widest(found)).filter(|it| it.len() <= MAX_GLOBS)?);
+            row.push(Some(widest(found)).filter(|globs| globs.len() <= MAX_GLOBS)?);
         }
         below = row;
     }

@@ -160,7 +160,7 @@ impl Connection {
                 return Err(Halt::drop(len));
             }
             (Descriptor::Attach, Some(at)) => {
-                let next = self.with_session(at, |it, cx| it.attach(from, &body, cx));
+                let next = self.with_session(at, |session, cx| session.attach(from, &body, cx));
                 if from == Side::Client && self.shared.job_supply == JobSupply::Watched {
                     self.mark_dynamic_links();
                 }
@@ -172,26 +172,29 @@ impl Connection {
                 return next;
             }
             (Descriptor::Flow, Some(at)) => {
-                return self.with_session(at, |it, cx| it.flow(from, &body, cx));
+                return self.with_session(at, |session, cx| session.flow(from, &body, cx));
             }
             (Descriptor::Detach, Some(at)) => {
-                return self.with_session(at, |it, cx| it.detach(from, &body, cx, recorder));
+                return self
+                    .with_session(at, |session, cx| session.detach(from, &body, cx, recorder));
             }
             (Descriptor::Disposition, Some(at)) => {
                 // A worker must not accept its job while the close for its result waits.
                 let is_closing =
-                    (self.shared.pending_close.as_ref()).is_some_and(|it| it.is_for_client());
+                    (self.shared.pending_close.as_ref()).is_some_and(|close| close.is_for_client());
                 if from == Side::Client && is_closing && body.disposition()?.role == Role::Receiver
                 {
                     return Err(Halt::drop(len));
                 }
-                let next =
-                    self.with_session(at, |it, cx| it.disposition(from, &body, cx, recorder));
+                let next = self.with_session(at, |session, cx| {
+                    session.disposition(from, &body, cx, recorder)
+                });
                 self.close_if_settled();
                 return next;
             }
             (Descriptor::End, Some(at)) => {
-                let session = Some(&self.sessions[at]).filter(|it| !it.is_ended(Side::Broker));
+                let session =
+                    Some(&self.sessions[at]).filter(|session| !session.is_ended(Side::Broker));
                 let outcomes = session.map_or(0, Session::unsettled);
                 if self.shared.waits_for_outcomes(from, outcomes, broker) {
                     return Err(Halt::Wait);
@@ -264,7 +267,7 @@ impl Connection {
             && !self
                 .sessions
                 .iter()
-                .any(|(_, it)| it.is_window_closed(Side::Client))
+                .any(|(_, session)| session.is_window_closed(Side::Client))
         {
             return Err(Halt::Wait);
         }

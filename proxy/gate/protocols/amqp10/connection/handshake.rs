@@ -68,7 +68,8 @@ impl Connection {
         input: &[u8],
         recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
-        let (len, ceiling) = (header.frame_len(), self.guard.max_control_size());
+        let len = header.frame_len();
+        let ceiling = self.guard.max_control_size();
         self.guard.control(from, len, ceiling, recorder)?;
         if len > ceiling && self.forward_unread() {
             return Err(Halt::Over);

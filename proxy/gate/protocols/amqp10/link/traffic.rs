@@ -36,7 +36,9 @@ impl Link {
             return (0, 0);
         }
 
-        let (mut rest, mut frames, carries_jobs) = (input, 0, self.carries_jobs());
+        let mut rest = input;
+        let mut frames = 0;
+        let carries_jobs = self.carries_jobs();
         let mut next = Some(first);
         while let Some(delivery) = next
             && (delivery.channel, delivery.handle) == (first.channel, first.handle)

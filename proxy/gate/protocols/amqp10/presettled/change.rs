@@ -87,7 +87,8 @@ pub(in super::super) fn change(
         return Ok(None);
     };
 
-    let (payload, payload_len) = (incoming.payload(), incoming.payload_len());
+    let payload = incoming.payload();
+    let payload_len = incoming.payload_len();
     // Bytes beyond the ceiling are ignored, so that the result does not depend on how the stream was
     // cut.
     let most = payload_len.min(ceiling.saturating_sub(incoming.transfer.payload_at));

@@ -138,7 +138,8 @@ impl Session {
         recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         let disposition = body.disposition()?;
-        let (len, first) = (body.header.frame_len(), disposition.first);
+        let len = body.header.frame_len();
+        let first = disposition.first;
         let last = disposition.last.unwrap_or(first);
         let (sender, origin) = match disposition.role {
             Role::Sender => (from, Origin::Sender),
@@ -180,7 +181,9 @@ impl Session {
             patched(body, 0, changes)
         });
         let frames = Option::<Vec<_>>::from_iter(frames);
-        frames.map_or(Ok(len), |it| Err(Halt::replace(len, it.concat(), 0)))
+        frames.map_or(Ok(len), |frames| {
+            Err(Halt::replace(len, frames.concat(), 0))
+        })
     }
 
     /// Records a disposition about the broker's deliveries. A job ends with the client's outcome, even if the client

@@ -20,7 +20,8 @@ impl Session {
         cx: &mut Context<'_>,
     ) -> Result<usize, Halt> {
         let attach = body.attach()?;
-        let (len, handle) = (body.header.frame_len(), attach.handle);
+        let len = body.header.frame_len();
+        let handle = attach.handle;
         if self.key(from, handle).is_some() {
             return Err(unexpected(&body.header));
         }
@@ -62,8 +63,10 @@ impl Session {
         if size.is_none() && mode.is_none() {
             return Ok(len);
         }
-        let (payload_len, ceiling) = (body.payload_len(), cx.frame_ceiling(from.other()));
-        match patched(body, payload_len, changes).filter(|it| it.len() + payload_len <= ceiling) {
+        let payload_len = body.payload_len();
+        let ceiling = cx.frame_ceiling(from.other());
+        match patched(body, payload_len, changes).filter(|head| head.len() + payload_len <= ceiling)
+        {
             Some(head) => {
                 cx.shared.advertised = size.or(cx.shared.advertised);
                 Err(Halt::replace(body.payload_at, head, payload_len))
@@ -99,7 +102,8 @@ impl Session {
         self.handles.of_mut(from).remove(&detach.handle);
         self.jobs.finish_all_of(key);
         let unfinished = link.detach(from, &detach).map(|delivery| delivery.id());
-        let (sender, cause) = (link.sender(), link.closed_for().cloned());
+        let sender = link.sender();
+        let cause = link.closed_for().cloned();
         let address = cause.as_ref().and(link.address()).map(Box::from);
         if link.is_gone() {
             let link = self.links.remove(key);

@@ -30,7 +30,8 @@ impl Session {
         recorder: &mut Recorder<'_>,
     ) -> Option<Halt> {
         let jobs = self.jobs_of(incoming.from);
-        let (link, delivery) = (cx.link_id(key), self.links[key].delivery());
+        let link = cx.link_id(key);
+        let delivery = self.links[key].delivery();
         cx.shared.reports.grow(link, delivery.size());
         let escalation = delivery.escalation(cx.guard, incoming.from, jobs);
         if escalation == Some(Escalation::ReturnJobs)
@@ -213,7 +214,8 @@ impl Session {
         cx: &mut Context<'_>,
         recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
-        let (from, transfer) = (incoming.from, incoming.transfer);
+        let from = incoming.from;
+        let transfer = incoming.transfer;
         let link = self.key(from, transfer.handle).map(|key| &self.links[key]);
         let ended = match link.filter(|link| link.sender() == from) {
             Some(link) => link
@@ -223,7 +225,7 @@ impl Session {
                 .retired
                 .of(from)
                 .get(&transfer.handle)
-                .map(|it| (&it.cause, it.unfinished, it.address.as_deref())),
+                .map(|link| (&link.cause, link.unfinished, link.address.as_deref())),
         };
         // The attach of this link may have been dropped.
         let ended = ended.or_else(|| Some((self.ended_for.as_ref()?, None, None)));
@@ -257,7 +259,11 @@ impl Session {
         // A delivery that was sent before the detach arrived has used up a delivery-id.
         if let Some(id) = transfer.delivery_id.filter(|&id| Some(id) != unfinished) {
             // Further frames of a delivery may repeat its id.
-            if deliveries.translator.as_mut().is_none_or(|it| it.begin(id)) {
+            if deliveries
+                .translator
+                .as_mut()
+                .is_none_or(|translator| translator.begin(id))
+            {
                 record_dropped(incoming, address, recorder);
             }
             deliveries.number_from(id).refuse(id);

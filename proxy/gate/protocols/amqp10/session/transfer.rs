@@ -161,10 +161,8 @@ impl Session {
         let from = incoming.from;
         let before = self.links[key].current().map(Delivery::size_so_far);
         let size = before.unwrap_or(0) + incoming.payload_len() as u64;
-        let (size, ceiling) = (
-            size.try_into().unwrap_or(usize::MAX),
-            cx.guard.max_control_size(),
-        );
+        let size = size.try_into().unwrap_or(usize::MAX);
+        let ceiling = cx.guard.max_control_size();
         cx.guard.check_control(from, size, ceiling)?;
 
         let is_whole = before.is_none() && incoming.is_last() && incoming.len() <= ceiling;
@@ -187,7 +185,8 @@ impl Session {
                 } else {
                     cause.rollback()
                 };
-                let (id, answer) = (delivery.id(), delivery.roll_back(edit, cause));
+                let id = delivery.id();
+                let answer = delivery.roll_back(edit, cause);
                 let received_id = self.deliveries.of_mut(from).number_from(id).next_id();
                 self.rollbacks.push((received_id, answer));
             }
@@ -202,9 +201,11 @@ impl Session {
         incoming: &IncomingTransfer<'_>,
         cx: &Context<'_>,
     ) -> Result<&mut Delivery, Halt> {
-        let (link, deliveries) = (&mut self.links[key], self.deliveries.of_mut(incoming.from));
+        let link = &mut self.links[key];
+        let deliveries = self.deliveries.of_mut(incoming.from);
         if link.current().is_none() {
-            let (id, guard) = (incoming.transfer.delivery_id, cx.guard);
+            let id = incoming.transfer.delivery_id;
+            let guard = cx.guard;
             let id = id.ok_or(Malformed {
                 at: incoming.header.body_at(),
                 what: Fault::MandatoryMissing,
@@ -221,7 +222,11 @@ impl Session {
                 delivery.set_change(change(incoming, link, &delivery, guard.max_control_size())?);
             }
 
-            if !deliveries.translator.as_mut().is_none_or(|it| it.begin(id)) {
+            if !deliveries
+                .translator
+                .as_mut()
+                .is_none_or(|translator| translator.begin(id))
+            {
                 return Err(unexpected(incoming.header));
             }
             if refuses && guard.on_oversize() == OnOversize::Close {
@@ -245,8 +250,10 @@ impl Session {
         cx: &mut Context<'_>,
         recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
-        let (from, len) = (incoming.from, incoming.len());
-        let (link, deliveries) = (&mut self.links[key], self.deliveries.of_mut(from));
+        let from = incoming.from;
+        let len = incoming.len();
+        let link = &mut self.links[key];
+        let deliveries = self.deliveries.of_mut(from);
         let carries_jobs = link.carries_jobs();
         let delivery = link.delivery();
         // Only the last frame shows that a delivery is neither settled nor aborted.
@@ -255,8 +262,9 @@ impl Session {
             && !delivery.is_settled()
             && !delivery.is_aborted()
             && delivery.acceptance().is_none();
-        let (id, is_aborted, known_id) =
-            (delivery.id(), delivery.is_aborted(), delivery.received_id());
+        let id = delivery.id();
+        let is_aborted = delivery.is_aborted();
+        let known_id = delivery.received_id();
         let rewrite = delivery.next_rewrite();
 
         // A delivery gets its id at its first forwarded frame, so that a refused one leaves no gap for the receiver.
@@ -298,7 +306,7 @@ impl Session {
         };
         let front = front(incoming, wanted);
 
-        if let Some(rewrite) = rewrite.filter(|it| is_first && it.how == How::Unsettled) {
+        if let Some(rewrite) = rewrite.filter(|rewrite| is_first && rewrite.how == How::Unsettled) {
             deliveries.unsettled.add(received_id, key, &rewrite);
         }
         // A client that has detached does not accept the delivery. The broker may send it to another
@@ -315,7 +323,7 @@ impl Session {
         };
         // A changed frame may have outgrown the maximum. Its second half needs room of its own in the window.
         let session = cx.link_id(key).session;
-        first.then = second.map(|it| FollowUp::SecondHalf(session, Box::new(it)));
+        first.then = second.map(|half| FollowUp::SecondHalf(session, Box::new(half)));
         Err(Halt::decided(first))
     }
 }
