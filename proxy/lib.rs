@@ -58,7 +58,9 @@ pub mod listen;
 mod lock;
 mod memory;
 mod names;
+mod pending;
 mod ports;
+mod quotas;
 #[doc(hidden)]
 pub mod relay;
 pub mod run;

@@ -201,12 +201,17 @@ impl Sidecar {
         let services = || Arc::clone(&shared.services);
 
         spawn(shared, self.files.run(reload_signal, services()));
-        spawn(shared, telemetry::log_every_second(services()));
+        spawn(shared, services().keep_time());
         if let Some(state) = state.clone() {
             spawn(shared, state.keep());
         }
         if let Some(limit) = self.memory_limit {
-            spawn(shared, limit.run(services()));
+            let services = services();
+            spawn(shared, async move {
+                limit
+                    .run(&services.memory, &services.metrics, &services.traffic)
+                    .await;
+            });
         }
 
         let brokers = Arc::clone(&self.site.probes);
@@ -269,7 +274,7 @@ impl Sidecar {
             // In a task, the panic for a thread that cannot start does not change the exit code.
             _ = tokio::spawn(state.save_at_stop()).await;
         }
-        telemetry::log_remaining(&shared.services);
+        telemetry::finish_log(&shared.services.refusals);
         info!(outcome = outcome.as_str(), "stopped");
         Ok(outcome)
     }

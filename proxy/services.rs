@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use gate::internal::{ALL_PROTOCOLS, SharedSettings};
 use gate::policy::Policy;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use crate::brokers::BrokerStates;
 use crate::lifecycle::Lifecycle;
 use crate::memory::Memory;
-use crate::relay::{PendingClients, QuotaUsage};
-use crate::telemetry::{MetricRegistry, NamedAddresses, RefusalLog};
+use crate::pending::PendingClients;
+use crate::quotas::QuotaUsage;
+use crate::telemetry::{Flush, MetricRegistry, NamedAddresses, RefusalLog, begin_log_second};
 use crate::traffic::{RuleSizes, Traffic};
 
 /// The shared services of one sizegate. Other programs know this type as `telemetry::Metrics`.
@@ -59,6 +60,23 @@ impl Services {
             quotas: Arc::default(),
             pending_clients: Arc::default(),
             lifecycle: Arc::default(),
+        }
+    }
+
+    /// Once a second, logs the summaries that are due, and advances the clocks of the counters. Never returns.
+    pub(crate) async fn keep_time(self: Arc<Self>) {
+        let mut next_minute = Instant::now();
+        loop {
+            sleep(Duration::from_secs(1)).await;
+            let now = Instant::now();
+
+            self.refusals.flush(now, Flush::Due);
+            self.traffic.begin_second(now, || self.metrics.sums());
+            if now >= next_minute {
+                next_minute = now + Duration::from_secs(60);
+                self.update_rules();
+            }
+            begin_log_second();
         }
     }
 

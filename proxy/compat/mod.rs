@@ -44,6 +44,7 @@ pub(crate) mod relay {
 
 pub(crate) mod telemetry {
     use std::io;
+    use std::sync::Arc;
 
     use crate::telemetry::RefusalEvent::{self, Refused};
     use gate::{Ending, NotAccepted, Refusal, Side, VerdictKind};
@@ -55,7 +56,7 @@ pub(crate) mod telemetry {
     pub use crate::telemetry::current_panic as ending;
     use crate::telemetry::{
         ActiveConnection, ConnectionFields, ConnectionSummary, Incident, LogFormat, LogSettings,
-        ProtocolMetrics, RefusalLog, closed_with_loss,
+        ProtocolMetrics, RefusalLog, closed_with_loss, finish_log,
     };
 
     renamed!(Active = ActiveConnection);
@@ -96,6 +97,16 @@ pub(crate) mod telemetry {
 
     impl ProtocolMetrics {
         renamed!(fn absorb(self: &Self, meter: &gate::Meter) = add_turn);
+    }
+
+    /// Logs summaries once a second: repeated refusals that are due, and the number of dropped lines.
+    pub async fn log_every_second(services: Arc<Metrics>) {
+        services.keep_time().await;
+    }
+
+    /// Logs all remaining summaries at the end of the program.
+    pub fn log_remaining(services: &Metrics) {
+        finish_log(&services.refusals);
     }
 
     /// Logs the end of a connection.

@@ -14,7 +14,7 @@ use tokio::time::{Instant, Sleep, sleep_until};
 use tokio_util::sync::PollSemaphore;
 
 use super::time_share::Ticket;
-use super::unidentified::UnidentifiedSlot;
+use crate::pending::UnidentifiedSlot;
 
 /// The time limit and the slot of a client that the broker has not accepted.
 #[derive(Debug)]
@@ -168,6 +168,3 @@ impl HandshakeMemory {
 
 /// The buffer that each client may have.
 pub(super) const SMALL_BUFFER: usize = 4096;
-/// Large buffers for clients that the broker has not accepted: 16 MiB with the default of
-/// `--max-control-size`.
-pub(super) const LARGE_BUFFERS: usize = 64;

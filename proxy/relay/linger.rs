@@ -120,8 +120,7 @@ impl Linger {
             return;
         }
 
-        // A later look leaves the broker a moment for the client's other frames.
-        let due = *self.broker_reset.get_or_insert(now + UNSENT_WAIT);
+        let due = *self.broker_reset.get_or_insert(now + BROKER_GRACE);
         if now < due {
             return parts.timers.set_at_latest(Deadline::Unsent, due);
         }
@@ -222,3 +221,5 @@ impl Linger {
 
 /// The time between two looks at the unsent bytes.
 const UNSENT_WAIT: Duration = Duration::from_millis(100);
+/// Before its reset, the broker gets this moment for the client's other frames.
+const BROKER_GRACE: Duration = Duration::from_millis(100);

@@ -25,7 +25,6 @@ mod takeover;
 mod task;
 mod time_share;
 mod timers;
-mod unidentified;
 mod watch;
 
 #[cfg(test)]
@@ -42,25 +41,23 @@ use gate::contract::Ceiling;
 use gate::protocols::Settings;
 use gate::{Ending, Reason, Side};
 use tokio::net::TcpStream;
-use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tracing::warn;
 
 use self::dial::{BrokerConnection, Dial, broker_lost, record_failure};
-use self::handshake::{Handshake, LARGE_BUFFERS};
+use self::handshake::Handshake;
 use self::pump::{Pump, PumpEvent};
-pub(crate) use self::quota::QuotaUsage;
 pub(crate) use self::reception::ClientReception;
 use self::record::ConnectionRecord;
 use self::start::{StartedRelay, start_client};
-use self::takeover::{LoginRegistry, drain_grace};
+use self::takeover::drain_grace;
 use self::task::run_relay;
 use self::time_share::Ticket;
 pub(crate) use self::time_share::TimeShare;
-use self::unidentified::{Silence, UnidentifiedClients, UnidentifiedSlot};
 use crate::cli::Flags;
 pub use crate::compat::relay::*;
 use crate::memory::{Memory, Reservation};
+use crate::pending::{Silence, UnidentifiedSlot};
 use crate::services::Services;
 use crate::telemetry::Milestone;
 use crate::transport::Socket;
@@ -114,39 +111,6 @@ impl Relay {
             result = step => result,
             () = self.services.lifecycle.draining.cancelled() => Err(Ending::ours(Reason::Drain)),
         }
-    }
-}
-
-/// The clients that their broker has not accepted yet.
-#[derive(Debug)]
-pub(crate) struct PendingClients {
-    accepted_total: AtomicUsize,
-    /// Connected clients that have no broker connection yet.
-    without_broker: Arc<AtomicUsize>,
-    /// Connected clients that have not identified themselves.
-    unidentified: Arc<UnidentifiedClients>,
-    /// Free large buffers for clients that the broker has not accepted.
-    large_buffers: Arc<Semaphore>,
-    /// The connections that their logins may replace.
-    logins: Arc<LoginRegistry>,
-}
-
-impl Default for PendingClients {
-    fn default() -> Self {
-        Self {
-            accepted_total: AtomicUsize::default(),
-            without_broker: Arc::default(),
-            unidentified: Arc::default(),
-            large_buffers: Arc::new(Semaphore::new(LARGE_BUFFERS)),
-            logins: Arc::default(),
-        }
-    }
-}
-
-impl PendingClients {
-    /// Clients without a broker connection: each will need another socket.
-    pub(crate) fn without_broker(&self) -> u64 {
-        self.without_broker.load(Relaxed) as u64
     }
 }
 

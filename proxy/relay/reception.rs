@@ -9,10 +9,10 @@ use gate::{Ending, Reason};
 use tokio::net::TcpStream;
 
 use super::time_share::{Ticket, TimeShare};
-use super::unidentified::Silence;
 use super::{Relay, serve_client};
 use crate::listen::{self, Newcomer, Reception};
 use crate::memory::{Room, RunQueue};
+use crate::pending::Silence;
 use crate::upstream::Route;
 
 /// The clients of one listener on one thread.

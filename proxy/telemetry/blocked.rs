@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use prometheus::IntGauge;
 
+use super::MetricRegistry;
 use super::report::connection_line;
 use crate::names::ConnectionFields;
-use crate::services::Services;
 use crate::traffic::{ProblemKind, ProblemReport, Traffic};
 
 /// Counts a connection as blocked until this is dropped.
@@ -20,15 +20,20 @@ pub(super) struct BlockedConnection {
 }
 
 impl BlockedConnection {
-    pub(super) fn new(reason: &str, services: &Services, fields: &ConnectionFields<'_>) -> Self {
-        let gauge = services.metrics.families.blocked.clone();
+    pub(super) fn new(
+        reason: &str,
+        metrics: &MetricRegistry,
+        traffic: &Arc<Traffic>,
+        fields: &ConnectionFields<'_>,
+    ) -> Self {
+        let gauge = metrics.families.blocked.clone();
         gauge.inc();
 
         let ProblemReport {
             text: reason,
             count,
             ..
-        } = services.traffic.problems().add_blocked(reason);
+        } = traffic.problems().add_blocked(reason);
         if count == 1 {
             connection_line!(warn, fields, reason, "{}", ProblemKind::Blocked);
         }
@@ -36,7 +41,7 @@ impl BlockedConnection {
         Self {
             reason,
             gauge,
-            traffic: Arc::clone(&services.traffic),
+            traffic: Arc::clone(traffic),
         }
     }
 

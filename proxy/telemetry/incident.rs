@@ -7,11 +7,11 @@ use gate::Side;
 use gate::contract::{Ceiling, LoginRefusal};
 use gate::internal::ControlExcess;
 
+use super::MetricRegistry;
 use super::log::in_json;
 use super::report::connection_line;
 use crate::names::{ConnectionFields, bounded};
-use crate::services::Services;
-use crate::traffic::ProblemKind;
+use crate::traffic::{ProblemKind, Traffic};
 
 /// A problem of one connection.
 #[derive(Clone, Copy, Debug)]
@@ -42,16 +42,21 @@ pub(crate) enum Incident<'a> {
 impl Incident<'_> {
     /// Counts, logs and lists the incident.
     #[cold]
-    pub(crate) fn report(self, services: &Services, fields: &ConnectionFields<'_>) {
+    pub(crate) fn report(
+        self,
+        metrics: &MetricRegistry,
+        traffic: &Traffic,
+        fields: &ConnectionFields<'_>,
+    ) {
         if let Self::Malformed(side, _) = self {
             let protocol = fields.protocol.unwrap_or_default();
-            services.metrics.protocol(protocol).malformed(side);
+            metrics.protocol(protocol).malformed(side);
         }
         if let Self::Evicted = self {
-            services.metrics.families.evicted.inc();
+            metrics.families.evicted.inc();
         }
         let (kind, detail) = self.log(fields);
-        services.traffic.problems().add(kind, fields, &detail);
+        traffic.problems().add(kind, fields, &detail);
     }
 
     /// Returns its kind and its main detail.

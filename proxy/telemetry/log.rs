@@ -1,9 +1,8 @@
 //! The log on standard error.
 
-use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::sync::OnceLock;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use tracing::{Level, Subscriber, warn};
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::fmt::MakeWriter;
@@ -13,8 +12,7 @@ use tracing_subscriber::util::{SubscriberInitExt, TryInitError};
 use super::ceiling::LineCeiling;
 use super::queue::Urgency;
 use super::text::TextFormat;
-use super::{Flush, STDERR, debug, panics};
-use crate::services::Services;
+use super::{Flush, RefusalLog, STDERR, debug, panics};
 
 /// The settings of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,32 +49,17 @@ pub fn start(log: LogSettings) -> Result<(), TryInitError> {
     Ok(())
 }
 
-/// Logs summaries once a second: repeated refusals that are due, and the number of dropped lines. Also
-/// tells the counters of traffic the time.
-pub async fn log_every_second(services: Arc<Services>) {
-    let mut next_minute = Instant::now();
-    loop {
-        sleep(Duration::from_secs(1)).await;
-        let now = Instant::now();
-        services.refusals.flush(now, Flush::Due);
-        services
-            .traffic
-            .begin_second(now, || services.metrics.sums());
-        if now >= next_minute {
-            next_minute = now + Duration::from_secs(60);
-            services.update_rules();
-        }
-        CEILING.begin_second();
-        log_dropped();
-    }
+/// Renews the allowance of lines, and logs how many were dropped in the last second.
+pub(crate) fn begin_log_second() {
+    CEILING.begin_second();
+    log_dropped();
 }
 
 /// Logs all remaining summaries at the end of the program.
-pub fn log_remaining(services: &Services) {
+pub(crate) fn finish_log(refusals: &RefusalLog) {
     CEILING.begin_second();
-    services.refusals.flush(Instant::now(), Flush::All);
-    CEILING.begin_second();
-    log_dropped();
+    refusals.flush(Instant::now(), Flush::All);
+    begin_log_second();
 }
 
 /// Logs how many lines were left out.

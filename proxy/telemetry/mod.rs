@@ -26,12 +26,13 @@ mod shortage;
 mod sizes;
 mod text;
 
-pub use self::log::{LogFormat, LogSettings, log_every_second, log_remaining, start};
+pub use self::log::{LogFormat, LogSettings, start};
 pub use crate::compat::telemetry::*;
 pub use crate::names::{ClientKey, ConnectionFields};
 pub use crate::traffic::{ClientSums, ConnectionTraffic, NotedMessage, Sums, Traffic};
 pub(crate) use debug::{MessageLine, Milestone};
 pub(crate) use incident::Incident;
+pub(crate) use log::{begin_log_second, finish_log};
 pub use metrics::UPSTREAM_REASONS;
 pub(crate) use metrics::{MetricRegistry, OTHER, UNKNOWN};
 pub(crate) use notices::{NamedAddresses, NoticeState, report_notice};

@@ -2,17 +2,17 @@
 
 use std::collections::HashSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
 use gate::internal::Notice;
 
+use super::MetricRegistry;
 use super::blocked::BlockedConnection;
 use super::report::connection_line;
 use super::selector_for;
 use crate::lock::lock;
 use crate::names::{ConnectionFields, bounded};
-use crate::services::Services;
-use crate::traffic::ProblemKind;
+use crate::traffic::{ProblemKind, Traffic};
 
 /// What the earlier notices of a connection mean for its later ones.
 #[derive(Debug, Default)]
@@ -26,17 +26,19 @@ pub(crate) struct NoticeState {
 pub(crate) fn report_notice(
     notice: &Notice,
     state: &mut NoticeState,
-    services: &Services,
+    metrics: &MetricRegistry,
+    traffic: &Arc<Traffic>,
+    named_addresses: &NamedAddresses,
     fields: &ConnectionFields<'_>,
 ) {
-    let list = |kind, text: &str| services.traffic.problems().add(kind, fields, text);
+    let list = |kind, text: &str| traffic.problems().add(kind, fields, text);
 
     match notice {
         Notice::OtherAddresses(addresses) => {
             let kind = ProblemKind::OtherAddress;
             let hint = "a client that connects there bypasses the limits, unless a sizegate listens there too";
             for address in addresses.iter().map(|it| bounded(it)) {
-                if services.named_addresses.is_new(&address) {
+                if named_addresses.is_new(&address) {
                     connection_line!(warn, fields, address = &*address, hint, "{kind}");
                     list(kind.clone(), &format!("{address}: {hint}"));
                 }
@@ -85,14 +87,16 @@ pub(crate) fn report_notice(
             };
             let error = &*bounded(why);
             let kind = ProblemKind::BrokerRefusedLogin;
-            if services.traffic.problems().add_refused_login(fields, error) {
+            if traffic.problems().add_refused_login(fields, error) {
                 connection_line!(warn, fields, error, "{kind}");
             } else {
                 connection_line!(debug, fields, error, "{kind}");
             }
         }
         Notice::Blocked(why) => {
-            state.blocked = Some(Box::new(BlockedConnection::new(why, services, fields)));
+            state.blocked = Some(Box::new(BlockedConnection::new(
+                why, metrics, traffic, fields,
+            )));
         }
         Notice::Unblocked => {
             if let Some(blocked) = state.blocked.take() {

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use gate::policy::{Identity, Mode, QuotaKind};
 
+use super::MetricRegistry;
 use super::report::connection_line;
 use crate::names::{ConnectionFields, without_signatures};
-use crate::services::Services;
-use crate::traffic::ProblemKind;
+use crate::traffic::{ProblemKind, Traffic};
 
 /// What a rate or a connection limit has done to a client, or would have in a dry run.
 #[derive(Debug)]
@@ -73,13 +73,18 @@ impl Restraint {
 impl QuotaEvent {
     /// Counts and logs the event, and lists it in `sizegate top`.
     #[cold]
-    pub(crate) fn report(&self, services: &Services, fields: &ConnectionFields<'_>) {
+    pub(crate) fn report(
+        &self,
+        metrics: &MetricRegistry,
+        traffic: &Traffic,
+        fields: &ConnectionFields<'_>,
+    ) {
         let Some((event, message)) = self.restraint.words(self.mode) else {
-            return self.report_one_address(services, fields);
+            return self.report_one_address(traffic, fields);
         };
 
         let rule = &*self.rule;
-        let throttled = &services.metrics.families.throttled;
+        let throttled = &metrics.families.throttled;
         throttled
             .with_label_values(&[event, &without_signatures(rule)])
             .inc();
@@ -96,15 +101,14 @@ impl QuotaEvent {
             format!("{rule}; {burst} would hold the backlog")
         });
 
-        services
-            .traffic
+        traffic
             .problems()
             .add(ProblemKind::Quota(message), fields, &detail);
         connection_line!(warn, fields, rule, lost_bytes, lost, burst, "{message}");
     }
 
     /// This concerns the configuration, so it names no client, and has no count.
-    fn report_one_address(&self, services: &Services, fields: &ConnectionFields<'_>) {
+    fn report_one_address(&self, traffic: &Traffic, fields: &ConnectionFields<'_>) {
         let (message, rule) = ("clients share one address", &*self.rule);
         let hint = "so far, all clients under this default share one allowance; behind a proxy, add \
                     --proxy-protocol-from or --forwarded-for-from, or write a rule for user:* or client:*";
@@ -113,7 +117,7 @@ impl QuotaEvent {
             group: None,
             ..*fields
         };
-        let problems = services.traffic.problems();
+        let problems = traffic.problems();
         problems.add(
             ProblemKind::Quota(message),
             &nameless,

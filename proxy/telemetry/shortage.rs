@@ -7,10 +7,12 @@ use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 use tracing::{field, info, warn};
 
+use super::MetricRegistry;
 use super::metrics::clamped;
-use crate::memory::{CgroupLimit, ChargedBuffers, ClientCost, Container, Gauge, Pressure, Room};
-use crate::services::Services;
-use crate::traffic::ProblemKind;
+use crate::memory::{
+    CgroupLimit, ChargedBuffers, ClientCost, Container, Gauge, Memory, Pressure, Room,
+};
+use crate::traffic::{ProblemKind, Traffic};
 use crate::transport::can_choose_first_buffer;
 
 /// The memory limit as the operator knows it.
@@ -56,9 +58,8 @@ impl MemoryLimit {
     }
 
     /// Passes on each change of the limit and reports each change of the shortage, for as long as the program runs.
-    pub(crate) async fn run(self, services: Arc<Services>) {
-        let memory = &services.memory;
-        let gauges = &services.metrics.families;
+    pub(crate) async fn run(self, memory: &Memory, metrics: &MetricRegistry, traffic: &Traffic) {
+        let gauges = &metrics.families;
         memory.set_sizing_rule(self.cost, self.charged_buffers());
 
         let mut logged = Logged {
@@ -75,17 +76,19 @@ impl MemoryLimit {
                 let file = limit.map(|it| field::display(it.file.display()));
                 info!(limit = bytes, file, "memory limit changed");
             }
-            let clients = memory.connected();
-            match limit.zip(memory.room(clients)) {
-                Some((limit, room)) => self.report(limit, room, clients, &services, &mut logged),
+
+            match limit.zip(memory.room(memory.connected())) {
+                Some((limit, room)) => {
+                    self.report(limit, room, memory, metrics, traffic, &mut logged)
+                }
                 None => {
                     gauges.pressure.set(ShortageLevel::None as i64);
                     gauges.fitting_clients.set(0);
-                    services.traffic.problems().replace(SHORT, None.into_iter());
+                    traffic.problems().replace(SHORT, None.into_iter());
                     logged.level = ShortageLevel::None;
                 }
             }
-            is_throttled = self.report_soft_limit(is_throttled, &services);
+            is_throttled = self.report_soft_limit(is_throttled, traffic);
             sleep(if limit.is_some() { PAUSE } else { LONG_PAUSE }).await;
         }
     }
@@ -93,7 +96,7 @@ impl MemoryLimit {
     /// Warns when the group is near its `memory.high`, and returns whether it is.
     ///
     /// No measure against clients follows. Nothing is killed beyond it, and some tools lower it to the use on purpose.
-    fn report_soft_limit(&self, was_near: bool, services: &Services) -> bool {
+    fn report_soft_limit(&self, was_near: bool, traffic: &Traffic) -> bool {
         let percent = if was_near { 80 } else { 90 };
         let near = self.container.read_soft_limit().and_then(|limit| {
             let used = self.container.usage().map(|it| it.own + it.others)?;
@@ -108,7 +111,7 @@ impl MemoryLimit {
                 warn!(used_bytes, limit = limit.bytes, hint, "{NEAR_HIGH}");
                 hint
             });
-            let problems = services.traffic.problems();
+            let problems = traffic.problems();
             problems.replace(NEAR_HIGH, hint.into_iter());
         }
         near.is_some()
@@ -118,12 +121,12 @@ impl MemoryLimit {
         &self,
         limit: CgroupLimit<'_>,
         room: Room,
-        clients: usize,
-        services: &Services,
+        memory: &Memory,
+        metrics: &MetricRegistry,
+        traffic: &Traffic,
         logged: &mut Logged,
     ) {
-        let memory = &services.memory;
-        let gauges = &services.metrics.families;
+        let gauges = &metrics.families;
         let level = match memory.pressure() {
             Pressure::Closing | Pressure::Critical => ShortageLevel::Closing,
             _ if room.is_full(self.cost) => ShortageLevel::NoClients,
@@ -138,7 +141,7 @@ impl MemoryLimit {
 
         let hint = || hint(limit, fitting_clients);
         let problem = (level >= ShortageLevel::NoClients).then(hint);
-        let problems = services.traffic.problems();
+        let problems = traffic.problems();
         problems.replace(SHORT, problem.into_iter());
 
         if level > logged.level || level < logged.level && logged.at.elapsed() > LOG_INTERVAL {
@@ -148,6 +151,7 @@ impl MemoryLimit {
                 info!(used_bytes, limit, "memory sufficient");
             } else {
                 let level = level as u8;
+                let clients = memory.connected();
                 let hint = hint();
                 warn!(
                     level,

@@ -65,7 +65,8 @@ struct SideEnd {
     presence: PeerState,
     /// Whether its socket has been read to the end.
     is_exhausted: bool,
-    /// Whether sizegate has stopped it from losing further messages.
+    /// Whether sizegate has stopped it from losing further messages: a client by a reset, and a broker by no longer
+    /// reading from it.
     is_stopped: bool,
 }
 

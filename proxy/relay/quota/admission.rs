@@ -25,9 +25,8 @@ use gate::policy::{Identity, Mode, Policy, Quota, QuotaKind};
 use tokio::time::Instant;
 
 use super::events::Events;
-use super::places::{Leniency, NoPlace, Place, PlaceRequest};
 use super::rates::{Rate, Rates};
-use super::usage::QuotaUsage;
+use crate::quotas::{Leniency, NoPlace, Place, PlaceRequest, QuotaUsage};
 use crate::telemetry::Restraint;
 
 /// How far one client has been admitted.

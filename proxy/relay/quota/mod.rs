@@ -5,8 +5,8 @@
 //!
 //! | question | if not | decided in | shared by all clients |
 //! | --- | --- | --- | --- |
-//! | May its login reach the broker? | The client is *held*. | `admission` | `places` |
-//! | May its next message pass? | The message is *delayed*. | `throttle`, `rates` | `buckets` |
+//! | May its login reach the broker? | The client is *held*. | `admission` | `quotas/places` |
+//! | May its next message pass? | The message is *delayed*. | `throttle`, `rates` | `quotas/buckets` |
 //!
 //! ```text
 //! With --connections user:alice=1 and --rate user:alice=10msg/s:
@@ -17,13 +17,9 @@
 //! ```
 
 mod admission;
-mod buckets;
 mod events;
-mod origins;
-mod places;
 mod rates;
 mod throttle;
-mod usage;
 
 use std::sync::Arc;
 use std::task::Context;
@@ -34,10 +30,9 @@ use gate::policy::Policy;
 use tokio::time::Instant;
 
 use self::admission::Admission;
-use self::buckets::Nanos;
 use self::events::Events;
 pub(super) use self::throttle::{Overdraft, Throttle};
-pub(crate) use self::usage::QuotaUsage;
+use crate::quotas::{Nanos, QuotaUsage};
 use crate::telemetry::{QuotaEvent, Restraint};
 
 /// One client under the quotas.

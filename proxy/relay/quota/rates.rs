@@ -7,7 +7,7 @@ use gate::policy::QuotaKind;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio_util::sync::PollSemaphore;
 
-use super::buckets::{Bucket, Nanos};
+use crate::quotas::{Bucket, Nanos};
 
 /// A rate that applies to a client.
 #[derive(Debug)]

@@ -13,9 +13,9 @@ use std::time::Duration;
 use gate::policy::Mode;
 use tokio::time::Instant;
 
-use super::buckets::{Bucket, Nanos, nanos_since};
 use super::events::Events;
 use super::rates::{Amount, Rates};
+use crate::quotas::{Bucket, Nanos, nanos_since};
 use crate::telemetry::Restraint;
 
 /// The rates of one client, and how they apply now.
@@ -210,9 +210,9 @@ impl Throttle {
 mod tests {
     use gate::policy::{Quota, QuotaKind};
 
-    use super::super::buckets::Buckets;
     use super::super::rates::Rate;
     use super::*;
+    use crate::quotas::Buckets;
 
     #[tokio::test(start_paused = true)]
     async fn only_a_message_that_has_passed_alone_is_waived() {

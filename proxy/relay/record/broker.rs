@@ -75,7 +75,9 @@ impl BrokerEvidence {
         }
 
         match login.outcome {
-            LoginOutcome::Refused(why) => Incident::Login(why).report(services, fields),
+            LoginOutcome::Refused(why) => {
+                Incident::Login(why).report(&services.metrics, &services.traffic, fields)
+            }
             LoginOutcome::AcceptedAsGuest if self.seems_local => {
                 services.traffic.problems().add_remote_guest(fields);
             }
@@ -137,7 +139,7 @@ impl BrokerEvidence {
                 error: mismatch.error(),
                 hint: &leg.hint(mismatch),
             };
-            incident.report(services, fields);
+            incident.report(&services.metrics, &services.traffic, fields);
         }
 
         self.answer = BrokerAnswer::Missing;

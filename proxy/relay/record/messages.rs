@@ -53,10 +53,14 @@ impl Unlogged {
                 }
                 add(RefusalEvent::NotAccepted(lost));
             }
-            Self::ControlOverLimit(it) => Incident::ControlOversize(it).report(services, fields),
-            Self::Malformed(side, what) => {
-                Incident::Malformed(side, &what).report(services, fields)
+            Self::ControlOverLimit(it) => {
+                Incident::ControlOversize(it).report(&services.metrics, &services.traffic, fields)
             }
+            Self::Malformed(side, what) => Incident::Malformed(side, &what).report(
+                &services.metrics,
+                &services.traffic,
+                fields,
+            ),
         }
     }
 }

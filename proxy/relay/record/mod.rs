@@ -271,7 +271,14 @@ impl ConnectionRecord {
         }
         for event in events {
             if let GateEvent::Notice(notice) = event {
-                telemetry::report_notice(notice, &mut self.notices, services, fields);
+                telemetry::report_notice(
+                    notice,
+                    &mut self.notices,
+                    &services.metrics,
+                    &services.traffic,
+                    &services.named_addresses,
+                    fields,
+                );
             }
         }
     }
@@ -309,7 +316,14 @@ impl ConnectionRecord {
             && gate.info().phase == Phase::Claimed
         {
             let notice = Notice::LoginRefused("connection closed without an answer".into());
-            telemetry::report_notice(&notice, &mut self.notices, services, fields);
+            telemetry::report_notice(
+                &notice,
+                &mut self.notices,
+                &services.metrics,
+                &services.traffic,
+                &services.named_addresses,
+                fields,
+            );
         }
 
         if ending.side == Some(Side::Broker)
@@ -375,7 +389,11 @@ impl ConnectionRecord {
     #[inline]
     pub(super) fn restrained(&self, events: Vec<QuotaEvent>, gate: &dyn RelayGate) {
         for event in events {
-            event.report(&self.services, &self.details.fields(Some(gate)));
+            event.report(
+                &self.services.metrics,
+                &self.services.traffic,
+                &self.details.fields(Some(gate)),
+            );
         }
     }
 
@@ -400,7 +418,11 @@ impl ConnectionRecord {
 
     #[cold]
     pub(super) fn incident(&self, incident: Incident<'_>, gate: Option<&dyn RelayGate>) {
-        incident.report(&self.services, &self.details.fields(gate));
+        incident.report(
+            &self.services.metrics,
+            &self.services.traffic,
+            &self.details.fields(gate),
+        );
     }
 
     /// Counts and logs the end of a connection without a gate, and the ceiling that has caused it.

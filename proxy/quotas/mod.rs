@@ -1,4 +1,10 @@
 //! The allowances and places of all clients, and which of them belong to a client.
+//!
+//! These tables decide nothing. `relay/quota` holds and delays a client by what it finds here.
+
+mod buckets;
+mod origins;
+mod places;
 
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
@@ -7,18 +13,19 @@ use gate::internal::{QuotaNames, Share};
 use gate::policy::{Policy, Quota, Selector};
 use tokio::time::Instant;
 
-use super::buckets::{Buckets, Nanos, nanos_since};
-use super::origins::Origins;
-use super::places::Places;
+pub(crate) use self::buckets::{Bucket, Buckets, Nanos, nanos_since};
+use self::origins::Origins;
+use self::places::Places;
+pub(crate) use self::places::{Leniency, NoPlace, Place, PlaceRequest};
 
 /// What the clients of one sizegate have used. Names are kept as keyed hashes, so their length costs nothing.
 #[derive(Debug)]
 pub(crate) struct QuotaUsage {
-    pub(super) buckets: Buckets,
-    pub(super) places: Arc<Places>,
-    pub(super) origins: Origins,
-    pub(super) hasher: RandomState,
-    pub(super) start: Instant,
+    pub(crate) buckets: Buckets,
+    pub(crate) places: Arc<Places>,
+    pub(crate) origins: Origins,
+    pub(crate) hasher: RandomState,
+    pub(crate) start: Instant,
 }
 
 impl Default for QuotaUsage {
@@ -34,19 +41,19 @@ impl Default for QuotaUsage {
 }
 
 impl QuotaUsage {
-    pub(super) fn now(&self) -> Nanos {
+    pub(crate) fn now(&self) -> Nanos {
         nanos_since(self.start)
     }
 
     /// The key of a client whose new connection replaces its old one at the broker.
-    pub(super) fn holder(&self, names: &QuotaNames<'_>) -> Option<u64> {
+    pub(crate) fn holder(&self, names: &QuotaNames<'_>) -> Option<u64> {
         let who = names.identities.first()?;
         let takes_over = names.takes_over && who.client.is_some();
         takes_over.then(|| self.hasher.hash_one((who.vhost, who.user, who.client)))
     }
 
     /// The rules that limit a client, each with the key of the allowance's owner.
-    pub(super) fn shares<'a>(
+    pub(crate) fn shares<'a>(
         &self,
         policy: &'a Policy,
         names: &QuotaNames<'_>,
@@ -82,18 +89,18 @@ impl QuotaUsage {
 
 #[cfg(test)]
 impl QuotaUsage {
-    pub(in crate::relay) fn has_no_places(&self) -> bool {
+    pub(crate) fn has_no_places(&self) -> bool {
         self.places.lock().is_empty()
     }
 
     /// Gives all allowances so much debt that it holds logins for this time.
-    pub(in crate::relay) fn hold_logins(&self, time: std::time::Duration) {
+    pub(crate) fn hold_logins(&self, time: std::time::Duration) {
         let time = self.start.elapsed() + time + std::time::Duration::from_secs(60);
         self.buckets.set_paid_at(time.as_nanos() as u64);
     }
 
     /// When all allowances are full again.
-    pub(in crate::relay) fn full_at(&self) -> Instant {
+    pub(crate) fn full_at(&self) -> Instant {
         self.start + std::time::Duration::from_nanos(self.buckets.full_at())
     }
 }

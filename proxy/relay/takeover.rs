@@ -7,8 +7,6 @@
 //! delays only logins with its own address and password. Those have to wait, because some clients publish and leave
 //! without reading the CONNACK.
 
-mod registry;
-
 use std::future::poll_fn;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -18,14 +16,13 @@ use gate::contract::Standing;
 use gate::internal::RelayGate;
 use tokio::time::{Instant, sleep, timeout_at};
 
-pub(super) use self::registry::LoginRegistry;
-use self::registry::{LoginKey, Registration};
 use super::Relay;
 use super::closing::StreamState;
 use super::forwarder::{Awaited, Forwarder};
 use super::parts::ConnectionParts;
 use super::record::ConnectionRecord;
 use super::timers::Deadline;
+use crate::pending::{LoginKey, Registration};
 use crate::telemetry::Milestone;
 use crate::transport::Socket;
 

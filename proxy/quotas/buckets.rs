@@ -17,16 +17,16 @@ use tokio::time::Instant;
 use crate::lock::lock;
 
 /// Nanoseconds since the start of the program.
-pub(super) type Nanos = u64;
+pub(crate) type Nanos = u64;
 
 #[inline]
-pub(super) fn nanos_since(start: Instant) -> Nanos {
+pub(crate) fn nanos_since(start: Instant) -> Nanos {
     start.elapsed().as_nanos() as Nanos
 }
 
 /// The allowance of one owner under one rule.
 #[derive(Debug)]
-pub(super) struct Bucket {
+pub(crate) struct Bucket {
     full_at: AtomicU64,
     /// When the messages that have passed without their delay are paid for.
     paid_at: AtomicU64,
@@ -52,13 +52,13 @@ impl Bucket {
 
     /// The bytes or messages that may pass now.
     #[inline]
-    pub(super) fn credit(&self, now: Nanos) -> u64 {
+    pub(crate) fn credit(&self, now: Nanos) -> u64 {
         let owed = self.full_at.load(Relaxed).saturating_sub(now);
         (self.period.saturating_sub(owed) as f64 / self.cost) as u64
     }
 
     /// When there is credit again.
-    pub(super) fn ready_at(&self) -> Nanos {
+    pub(crate) fn ready_at(&self) -> Nanos {
         let next = self
             .full_at
             .load(Relaxed)
@@ -67,12 +67,12 @@ impl Bucket {
     }
 
     #[inline]
-    pub(super) fn charge(&self, now: Nanos, amount: u64) {
+    pub(crate) fn charge(&self, now: Nanos, amount: u64) {
         postpone(&self.full_at, now, self.time(amount), Nanos::MAX);
     }
 
     /// Charges the backlog of a client that has left. What exceeds the credit is debt, up to [`MAX_DEBT`].
-    pub(super) fn charge_backlog(&self, now: Nanos, amount: u64) {
+    pub(crate) fn charge_backlog(&self, now: Nanos, amount: u64) {
         let paid = amount.min(self.credit(now));
         let debt = self.owe(now, amount - paid);
         debug_assert!(debt <= MAX_DEBT);
@@ -85,23 +85,23 @@ impl Bucket {
     }
 
     /// Lets other messages pass as if this amount had not been charged.
-    pub(super) fn waive(&self, amount: u64) {
+    pub(crate) fn waive(&self, amount: u64) {
         let earlier = |time: Nanos| Some(time.saturating_sub(self.time(amount)));
         let _ = self.full_at.fetch_update(Relaxed, Relaxed, earlier);
     }
 
     /// Adds to the debt, without delaying messages. Returns the time that was added.
-    pub(super) fn owe(&self, now: Nanos, amount: u64) -> Nanos {
+    pub(crate) fn owe(&self, now: Nanos, amount: u64) -> Nanos {
         postpone(&self.paid_at, now, self.time(amount), MAX_DEBT)
     }
 
     /// Whether the debt holds new logins. Reconnecting would otherwise be a way around the rate.
-    pub(super) fn is_indebted(&self, now: Nanos) -> bool {
+    pub(crate) fn is_indebted(&self, now: Nanos) -> bool {
         self.paid_at.load(Relaxed) > now.saturating_add(MAX_DEBT / 2)
     }
 
     /// Charges in a dry run. Nothing was really delayed, so the allowance owes at most one further period.
-    pub(super) fn charge_dry(&self, now: Nanos, amount: u64) {
+    pub(crate) fn charge_dry(&self, now: Nanos, amount: u64) {
         postpone(
             &self.full_at,
             now,
@@ -112,14 +112,14 @@ impl Bucket {
     }
 
     /// The bytes or messages that would wait if this were no dry run.
-    pub(super) fn dry_backlog(&self, now: Nanos) -> u64 {
+    pub(crate) fn dry_backlog(&self, now: Nanos) -> u64 {
         let owed = self.paid_at.load(Relaxed).saturating_sub(now);
         (owed.saturating_sub(self.period) as f64 / self.cost) as u64
     }
 
     /// The amount and the whole seconds of the same rate with a burst that holds this backlog. `None` if no rule
     /// can have so long a period.
-    pub(super) fn burst_for(&self, backlog: u64) -> Option<(u64, u64)> {
+    pub(crate) fn burst_for(&self, backlog: u64) -> Option<(u64, u64)> {
         let seconds = self
             .period
             .saturating_add(self.time(backlog))
@@ -133,7 +133,7 @@ impl Bucket {
         (amount as f64 * self.cost) as Nanos
     }
 
-    pub(super) fn queue(&self) -> Arc<Semaphore> {
+    pub(crate) fn queue(&self) -> Arc<Semaphore> {
         Arc::clone(&self.queue)
     }
 }
@@ -152,7 +152,7 @@ fn postpone(time: &AtomicU64, now: Nanos, cost: Nanos, most: Nanos) -> Nanos {
 
 /// All buckets that are in use or not full.
 #[derive(Debug, Default)]
-pub(super) struct Buckets(Mutex<BucketTable>);
+pub(crate) struct Buckets(Mutex<BucketTable>);
 
 #[derive(Debug, Default)]
 struct BucketTable {
@@ -163,7 +163,7 @@ struct BucketTable {
 
 impl Buckets {
     /// Whether the bucket with this key, if there is one, [holds new logins](Bucket::is_indebted).
-    pub(super) fn is_indebted(&self, key: u64, now: Nanos) -> bool {
+    pub(crate) fn is_indebted(&self, key: u64, now: Nanos) -> bool {
         let table = lock(&self.0);
         table
             .buckets
@@ -172,7 +172,7 @@ impl Buckets {
     }
 
     /// The bucket with the key `own`. If the table is full, new owners share the one with the key `common`.
-    pub(super) fn get(&self, quota: &Quota, [own, common]: [u64; 2], now: Nanos) -> Arc<Bucket> {
+    pub(crate) fn get(&self, quota: &Quota, [own, common]: [u64; 2], now: Nanos) -> Arc<Bucket> {
         let mut table = lock(&self.0);
         if now >= table.next_sweep {
             table.next_sweep = now + SWEEP;
@@ -197,12 +197,12 @@ const SECOND: Nanos = 1_000_000_000;
 
 #[cfg(test)]
 impl Buckets {
-    pub(super) fn set_paid_at(&self, time: Nanos) {
+    pub(crate) fn set_paid_at(&self, time: Nanos) {
         let table = self.0.lock().unwrap();
         (table.buckets.values()).for_each(|it| it.paid_at.store(time, Relaxed));
     }
 
-    pub(super) fn full_at(&self) -> Nanos {
+    pub(crate) fn full_at(&self) -> Nanos {
         let table = self.0.lock().unwrap();
         let times = table.buckets.values().map(|it| it.full_at.load(Relaxed));
         times.max().unwrap_or(0)

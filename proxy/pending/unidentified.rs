@@ -17,7 +17,7 @@ use crate::lock::lock;
 
 /// The clients that may be closed.
 #[derive(Debug, Default)]
-pub(super) struct UnidentifiedClients(Mutex<SilenceTables>);
+pub(crate) struct UnidentifiedClients(Mutex<SilenceTables>);
 
 /// Both tables have the client with the longest silence first.
 #[derive(Debug, Default)]
@@ -38,16 +38,16 @@ struct SilenceKey {
 
 /// How long a client must have been silent to be closed.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Silence {
+pub(crate) struct Silence {
     /// If it has sent nothing at all.
-    pub(super) from_the_start: Duration,
+    pub(crate) from_the_start: Duration,
     /// If it has stopped in the middle of its handshake.
-    pub(super) after_input: Duration,
+    pub(crate) after_input: Duration,
 }
 
 impl UnidentifiedClients {
     /// Closes the client with the longest silence, if that is long enough. Returns whether there was one.
-    pub(super) fn close_silent(&self, silence: Silence, ceiling: Ceiling) -> bool {
+    pub(crate) fn close_silent(&self, silence: Silence, ceiling: Ceiling) -> bool {
         let SilenceTables { mute, heard } = &mut *self.lock();
         let tables = [(mute, silence.from_the_start), (heard, silence.after_input)];
         let candidates = tables.into_iter().filter_map(|(table, least)| {
@@ -75,7 +75,7 @@ impl SilenceTables {
 
 /// The entry of one client.
 #[derive(Debug)]
-pub(super) struct UnidentifiedSlot {
+pub(crate) struct UnidentifiedSlot {
     clients: Arc<UnidentifiedClients>,
     key: SilenceKey,
     /// Ready when the client is closed to make room; none while it cannot be.
@@ -85,7 +85,7 @@ pub(super) struct UnidentifiedSlot {
 
 impl UnidentifiedSlot {
     /// Lists a new client.
-    pub(super) fn new(clients: &Arc<UnidentifiedClients>, connection: u64) -> Self {
+    pub(crate) fn new(clients: &Arc<UnidentifiedClients>, connection: u64) -> Self {
         let since = Instant::now();
         let key = SilenceKey { since, connection };
         let (sender, closed) = oneshot::channel();
@@ -99,7 +99,7 @@ impl UnidentifiedSlot {
     }
 
     /// Lists the client again after [`UnidentifiedSlot::release`].
-    pub(super) fn occupy(&mut self) {
+    pub(crate) fn occupy(&mut self) {
         if self.closed.is_none() {
             let (sender, closed) = oneshot::channel();
             self.key.since = Instant::now();
@@ -109,14 +109,14 @@ impl UnidentifiedSlot {
     }
 
     /// Keeps the client from being closed.
-    pub(super) fn release(&mut self) {
+    pub(crate) fn release(&mut self) {
         if self.closed.take().is_some() {
             self.clients.lock().remove(self.key);
         }
     }
 
     /// Ready with the reason when the client has to be closed. Call this once in each run of the client's task.
-    pub(super) fn poll_closed(&mut self, cx: &mut Context<'_>) -> Poll<Option<Ceiling>> {
+    pub(crate) fn poll_closed(&mut self, cx: &mut Context<'_>) -> Poll<Option<Ceiling>> {
         let Some(closed) = &mut self.closed else {
             return Poll::Pending;
         };

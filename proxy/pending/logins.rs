@@ -15,14 +15,14 @@ use crate::lock::lock;
 
 /// The latest connection for each key.
 #[derive(Debug, Default)]
-pub(in crate::relay) struct LoginRegistry {
+pub(crate) struct LoginRegistry {
     hasher: RandomState,
     latest: Mutex<HashMap<LoginKey, Arc<Entry>>>,
 }
 
 /// A keyed hash of names, so that their length costs nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct LoginKey(u64);
+pub(crate) struct LoginKey(u64);
 
 /// How a login reaches a connection. Only the task of that connection can look at its sockets.
 #[derive(Debug)]
@@ -44,23 +44,23 @@ struct Waiter {
 }
 
 /// Completes when a connection gives way, or ends.
-pub(super) type Release = oneshot::Receiver<()>;
+pub(crate) type Release = oneshot::Receiver<()>;
 
 /// The entry of one connection, until this is dropped.
 #[derive(Debug)]
-pub(super) struct Registration {
+pub(crate) struct Registration {
     registry: Arc<LoginRegistry>,
     key: LoginKey,
     entry: Arc<Entry>,
 }
 
 impl LoginRegistry {
-    pub(super) fn key(&self, names: impl Hash) -> LoginKey {
+    pub(crate) fn key(&self, names: impl Hash) -> LoginKey {
         LoginKey(self.hasher.hash_one(names))
     }
 
     /// Makes a connection the latest for its key, and asks the one before it to give way.
-    pub(super) fn register(
+    pub(crate) fn register(
         self: &Arc<Self>,
         key: LoginKey,
         password: u32,
@@ -87,7 +87,7 @@ impl LoginRegistry {
     }
 
     #[cfg(test)]
-    pub(in crate::relay) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         lock(&self.latest).is_empty()
     }
 }
@@ -108,18 +108,18 @@ impl Entry {
 
 impl Registration {
     #[inline]
-    pub(super) fn key(&self) -> LoginKey {
+    pub(crate) fn key(&self) -> LoginKey {
         self.key
     }
 
     /// Asks the latest connection for another key to give way, without replacing it.
-    pub(super) fn ask(&self, key: LoginKey) -> Option<Release> {
+    pub(crate) fn ask(&self, key: LoginKey) -> Option<Release> {
         let other = lock(&self.registry.latest).get(&key).cloned()?;
         Some(other.add_waiter(self.entry.password))
     }
 
     /// Makes this connection the latest for another key. Its waiters stay.
-    pub(super) fn move_to(&mut self, key: LoginKey) {
+    pub(crate) fn move_to(&mut self, key: LoginKey) {
         // The new entry comes first, so that a login on another thread finds one of the two.
         lock(&self.registry.latest).insert(key, Arc::clone(&self.entry));
         self.remove();
@@ -127,12 +127,12 @@ impl Registration {
     }
 
     #[inline]
-    pub(super) fn is_awaited(&self) -> bool {
+    pub(crate) fn is_awaited(&self) -> bool {
         self.entry.is_awaited.load(Relaxed)
     }
 
     /// Forgets the logins that have stopped waiting.
-    pub(super) fn review_waiters(&self) {
+    pub(crate) fn review_waiters(&self) {
         let mut waiters = lock(&self.entry.waiters);
         waiters.retain(|waiter| !waiter.release.is_closed());
         self.entry.is_awaited.store(!waiters.is_empty(), Relaxed);
@@ -140,7 +140,7 @@ impl Registration {
 
     /// Whether a waiting login lets the backlog of a rate pass. Each does so once, because a live client would refill
     /// it. A login with another password never does, because the broker may refuse it.
-    pub(super) fn take_backlog_release(&self) -> bool {
+    pub(crate) fn take_backlog_release(&self) -> bool {
         let mut waiters = lock(&self.entry.waiters);
         waiters
             .iter_mut()
@@ -148,7 +148,7 @@ impl Registration {
     }
 
     /// Lets the waiting logins continue. The entry stays, because the broker may refuse them.
-    pub(super) fn give_way(&self) {
+    pub(crate) fn give_way(&self) {
         let mut waiters = lock(&self.entry.waiters);
         *waiters = Vec::new();
         self.entry.is_awaited.store(false, Relaxed);

@@ -12,30 +12,30 @@ use crate::lock::lock;
 
 /// The places of all owners.
 #[derive(Debug, Default)]
-pub(super) struct Places(Mutex<HashMap<u64, OwnerPlaces>>);
+pub(crate) struct Places(Mutex<HashMap<u64, OwnerPlaces>>);
 
 /// The number of connections of each holder. A holder has several during a take-over.
 #[derive(Debug, Default)]
-pub(super) struct OwnerPlaces {
+pub(crate) struct OwnerPlaces {
     taken: HashMap<u64, u32>,
     claimed: HashMap<u64, u32>,
 }
 
 /// A request for a place.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct PlaceRequest {
-    pub(super) owner: u64,
+pub(crate) struct PlaceRequest {
+    pub(crate) owner: u64,
     /// Identifies the client. A connection that takes over the session of another has the same holder.
-    pub(super) holder: u64,
-    pub(super) standing: Standing,
+    pub(crate) holder: u64,
+    pub(crate) standing: Standing,
     /// The limit; at least 1.
-    pub(super) most: u64,
-    pub(super) leniency: Leniency,
+    pub(crate) most: u64,
+    pub(crate) leniency: Leniency,
 }
 
 /// Why no place is free.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum NoPlace {
+pub(crate) enum NoPlace {
     /// The broker may still refuse some of the holders.
     Claimed,
     Taken,
@@ -43,7 +43,7 @@ pub(super) enum NoPlace {
 
 /// When a request gets a place over the limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Leniency {
+pub(crate) enum Leniency {
     Never,
     /// If only claims are in its way.
     OverClaims,
@@ -52,7 +52,7 @@ pub(super) enum Leniency {
 
 /// A place or a claim, which is given up when this is dropped.
 #[derive(Debug)]
-pub(super) struct Place {
+pub(crate) struct Place {
     places: Arc<Places>,
     request: PlaceRequest,
     is_over_limit: bool,
@@ -60,7 +60,7 @@ pub(super) struct Place {
 
 impl Places {
     /// Takes or claims a place, as the standing of the request says.
-    pub(super) fn request(self: &Arc<Self>, mut request: PlaceRequest) -> Result<Place, NoPlace> {
+    pub(crate) fn request(self: &Arc<Self>, mut request: PlaceRequest) -> Result<Place, NoPlace> {
         let mut owners = self.lock();
         let own = owners.entry(request.owner).or_default();
         if own.taken.contains_key(&request.holder) {
@@ -84,7 +84,7 @@ impl Places {
         })
     }
 
-    pub(super) fn lock(&self) -> MutexGuard<'_, HashMap<u64, OwnerPlaces>> {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, HashMap<u64, OwnerPlaces>> {
         lock(&self.0)
     }
 }
@@ -120,7 +120,7 @@ impl OwnerPlaces {
 
 impl Place {
     /// Whether only the leniency of its request has granted it.
-    pub(super) fn is_over_limit(&self) -> bool {
+    pub(crate) fn is_over_limit(&self) -> bool {
         self.is_over_limit
     }
 }

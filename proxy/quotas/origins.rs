@@ -13,7 +13,7 @@ use crate::lock::lock;
 
 /// Where the clients under a default have come from since the start.
 #[derive(Debug, Default)]
-pub(super) struct Origins(Mutex<SeenAddresses>);
+pub(crate) struct Origins(Mutex<SeenAddresses>);
 
 /// ```text
 /// Nothing --a client--> OneAddress --a client from another address--> SeveralAddresses
@@ -33,7 +33,7 @@ enum SeenAddresses {
 
 impl Origins {
     /// Records a client to which this default applies. Returns whether a warning is due.
-    pub(super) fn add(&self, default: &Quota, peer: IpAddr, client: u64, now: Nanos) -> bool {
+    pub(crate) fn add(&self, default: &Quota, peer: IpAddr, client: u64, now: Nanos) -> bool {
         let mut seen = lock(&self.0);
         if let SeenAddresses::Nothing = *seen {
             *seen = SeenAddresses::OneAddress {
