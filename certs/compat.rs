@@ -2,26 +2,28 @@
 
 #![allow(missing_docs, reason = "each item names its successor")]
 
-macro_rules! renamed {
-    ($($old:ident = $new:ident,)*) => {$(
-        #[deprecated = concat!("use `", stringify!($new), "`")]
-        pub type $old = crate::$new;
-    )*};
-}
-
-renamed! {
-    Client = BrokerTls,
-    ClientFiles = BrokerTlsFiles,
-    Error = TlsFileError,
-    Fault = SectionFault,
-    Found = UnexpectedContents,
-    Identity = IdentityPaths,
-    Phase = CertificateValidity,
-    Role = CertificateRole,
-    Server = ListenerTls,
-    ServerFiles = ListenerTlsFiles,
-    Trust = TrustedCas,
-}
+#[deprecated = "use `BrokerTls`"]
+pub type Client = crate::BrokerTls;
+#[deprecated = "use `BrokerTlsFiles`"]
+pub type ClientFiles = crate::BrokerTlsFiles;
+#[deprecated = "use `TlsFileError`"]
+pub type Error = crate::TlsFileError;
+#[deprecated = "use `SectionFault`"]
+pub type Fault = crate::SectionFault;
+#[deprecated = "use `UnexpectedContents`"]
+pub type Found = crate::UnexpectedContents;
+#[deprecated = "use `IdentityPaths`"]
+pub type Identity = crate::IdentityPaths;
+#[deprecated = "use `CertificateValidity`"]
+pub type Phase = crate::CertificateValidity;
+#[deprecated = "use `CertificateRole`"]
+pub type Role = crate::CertificateRole;
+#[deprecated = "use `ListenerTls`"]
+pub type Server = crate::ListenerTls;
+#[deprecated = "use `ListenerTlsFiles`"]
+pub type ServerFiles = crate::ListenerTlsFiles;
+#[deprecated = "use `TrustedCas`"]
+pub type Trust = crate::TrustedCas;
 
 impl crate::Reload {
     #[deprecated = "use `Reloaded`"]

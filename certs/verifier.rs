@@ -46,27 +46,6 @@ impl ClientVerifier {
 #[derive(Debug)]
 pub(crate) struct BrokerVerifier(pub(crate) Arc<CaFile>);
 
-/// The methods that both traits share: they verify that the peer has the key of its certificate.
-macro_rules! verify_signatures {
-    ($($name:ident),*) => {
-        $(fn $name(
-            &self,
-            message: &[u8],
-            certificate: &CertificateDer<'_>,
-            signature: &DigitallySignedStruct,
-        ) -> Result<HandshakeSignatureValid, Error> {
-            match Version1::of(certificate)? {
-                Some(old) => old.$name(message, signature),
-                None => $name(message, certificate, signature, &ALGORITHMS),
-            }
-        })*
-
-        fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-            ALGORITHMS.supported_schemes()
-        }
-    };
-}
-
 impl ClientCertVerifier for ClientVerifier {
     fn client_auth_mandatory(&self) -> bool {
         self.client_auth == ClientAuth::Required
@@ -89,7 +68,27 @@ impl ClientCertVerifier for ClientVerifier {
         Ok(ClientCertVerified::assertion())
     }
 
-    verify_signatures!(verify_tls12_signature, verify_tls13_signature);
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        verify_tls12(message, certificate, signature)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        verify_tls13(message, certificate, signature)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        ALGORITHMS.supported_schemes()
+    }
 }
 
 impl ServerCertVerifier for BrokerVerifier {
@@ -110,5 +109,49 @@ impl ServerCertVerifier for BrokerVerifier {
         Ok(ServerCertVerified::assertion())
     }
 
-    verify_signatures!(verify_tls12_signature, verify_tls13_signature);
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        verify_tls12(message, certificate, signature)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        verify_tls13(message, certificate, signature)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        ALGORITHMS.supported_schemes()
+    }
+}
+
+/// Verifies that a peer with TLS 1.2 has the key of its certificate.
+fn verify_tls12(
+    message: &[u8],
+    certificate: &CertificateDer<'_>,
+    signature: &DigitallySignedStruct,
+) -> Result<HandshakeSignatureValid, Error> {
+    match Version1::of(certificate)? {
+        Some(old) => old.verify_tls12_signature(message, signature),
+        None => verify_tls12_signature(message, certificate, signature, &ALGORITHMS),
+    }
+}
+
+/// Verifies that a peer with TLS 1.3 has the key of its certificate.
+fn verify_tls13(
+    message: &[u8],
+    certificate: &CertificateDer<'_>,
+    signature: &DigitallySignedStruct,
+) -> Result<HandshakeSignatureValid, Error> {
+    match Version1::of(certificate)? {
+        Some(old) => old.verify_tls13_signature(message, signature),
+        None => verify_tls13_signature(message, certificate, signature, &ALGORITHMS),
+    }
 }

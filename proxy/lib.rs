@@ -46,7 +46,6 @@ mod brokers;
 pub mod cli;
 #[doc(hidden)]
 pub mod commands;
-#[macro_use]
 mod compat;
 pub mod config;
 #[doc(hidden)]

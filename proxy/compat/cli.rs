@@ -55,9 +55,12 @@ pub fn with_limits_file(line: &CommandLine, text: &str) -> (CommandLine, Vec<Str
     (CommandLine::of(merged), faults)
 }
 
-renamed!(Admin = AdminAddress);
-renamed!(Stop = EarlyExit);
-renamed!(Stream = OutputStream);
+#[deprecated = "use `AdminAddress`"]
+pub type Admin = AdminAddress;
+#[deprecated = "use `EarlyExit`"]
+pub type Stop = EarlyExit;
+#[deprecated = "use `OutputStream`"]
+pub type Stream = OutputStream;
 
 /// The result of [`crate::cli::parse`] can be used like [`Args`].
 impl Deref for CommandLine {
@@ -75,5 +78,8 @@ impl DerefMut for CommandLine {
 }
 
 impl EarlyExit {
-    renamed!(fn say(self: &Self) -> ExitCode = print);
+    #[deprecated = "use `print`"]
+    pub fn say(&self) -> ExitCode {
+        self.print()
+    }
 }

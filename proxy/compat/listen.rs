@@ -50,19 +50,31 @@ pub async fn negotiate_client(
         .await
 }
 
-renamed!(Beginning = ProxyHeaderMatch);
-renamed!(Door = ListenerSettings);
-renamed!(Guest = IncomingClient);
-renamed!(Sharing = PortSharing);
-renamed!(Unwelcome = Rejection);
+#[deprecated = "use `ProxyHeaderMatch`"]
+pub type Beginning = ProxyHeaderMatch;
+#[deprecated = "use `ListenerSettings`"]
+pub type Door = ListenerSettings;
+#[deprecated = "use `IncomingClient`"]
+pub type Guest = IncomingClient;
+#[deprecated = "use `PortSharing`"]
+pub type Sharing = PortSharing;
+#[deprecated = "use `Rejection`"]
+pub type Unwelcome = Rejection;
 
 impl PortSharing {
-    renamed!(const Alone = Exclusive);
-    renamed!(const EachThread = PerThread);
+    #[deprecated = "use `Exclusive`"]
+    #[allow(non_upper_case_globals, reason = "it stands for a variant")]
+    pub const Alone: Self = Self::Exclusive;
+
+    #[deprecated = "use `PerThread`"]
+    #[allow(non_upper_case_globals, reason = "it stands for a variant")]
+    pub const EachThread: Self = Self::PerThread;
 }
 
 impl ProxyHeaderMatch {
-    renamed!(const Perhaps = Undecided);
+    #[deprecated = "use `Undecided`"]
+    #[allow(non_upper_case_globals, reason = "it stands for a variant")]
+    pub const Perhaps: Self = Self::Undecided;
 }
 
 impl Rejection {

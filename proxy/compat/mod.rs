@@ -5,23 +5,6 @@
 
 #![allow(missing_docs, reason = "each item names its successor")]
 
-/// Keeps the earlier name of a method, a variant or a type.
-macro_rules! renamed {
-    (fn $old:ident(self: $this:ty $(, $argument:ident: $type:ty)*) $(-> $result:ty)? = $new:ident) => {
-        #[deprecated = concat!("use `", stringify!($new), "`")]
-        pub fn $old(self: $this $(, $argument: $type)*) $(-> $result)? { self.$new($($argument),*) }
-    };
-    (const $old:ident = $new:ident) => {
-        #[deprecated = concat!("use `", stringify!($new), "`")]
-        #[allow(non_upper_case_globals, reason = "it stands for a variant")]
-        pub const $old: Self = Self::$new;
-    };
-    ($old:ident $(<$parameter:tt>)? = $new:ty) => {
-        #[deprecated = concat!("use `", stringify!($new), "`")]
-        pub type $old $(<$parameter>)? = $new;
-    };
-}
-
 mod args;
 pub(crate) mod cli;
 pub(crate) mod config;
@@ -38,8 +21,10 @@ pub mod gate {
 pub(crate) mod relay {
     pub use super::services::{ClientCounts, RelayContext, serve};
 
-    renamed!(Census = ClientCounts);
-    renamed!(Shared = RelayContext);
+    #[deprecated = "use `ClientCounts`"]
+    pub type Census = ClientCounts;
+    #[deprecated = "use `RelayContext`"]
+    pub type Shared = RelayContext;
 }
 
 pub(crate) mod telemetry {
@@ -59,11 +44,16 @@ pub(crate) mod telemetry {
         ProtocolMetrics, RefusalLog, closed_with_loss, finish_log,
     };
 
-    renamed!(Active = ActiveConnection);
-    renamed!(Format = LogFormat);
-    renamed!(Log = LogSettings);
-    renamed!(Closed<'a> = ConnectionSummary<'a>);
-    renamed!(Who<'a> = ConnectionFields<'a>);
+    #[deprecated = "use `ActiveConnection`"]
+    pub type Active = ActiveConnection;
+    #[deprecated = "use `LogFormat`"]
+    pub type Format = LogFormat;
+    #[deprecated = "use `LogSettings`"]
+    pub type Log = LogSettings;
+    #[deprecated = "use `ConnectionSummary<'a>`"]
+    pub type Closed<'a> = ConnectionSummary<'a>;
+    #[deprecated = "use `ConnectionFields<'a>`"]
+    pub type Who<'a> = ConnectionFields<'a>;
 
     impl Metrics {
         #[deprecated = "use `upstream_reached` or `upstream_unreachable`"]
@@ -96,7 +86,10 @@ pub(crate) mod telemetry {
     }
 
     impl ProtocolMetrics {
-        renamed!(fn absorb(self: &Self, meter: &gate::Meter) = add_turn);
+        #[deprecated = "use `add_turn`"]
+        pub fn absorb(&self, meter: &gate::Meter) {
+            self.add_turn(meter)
+        }
     }
 
     /// Logs summaries once a second: repeated refusals that are due, and the number of dropped lines.
@@ -151,22 +144,36 @@ pub(crate) mod transport {
     use crate::transport::descriptors::{DescriptorReserve, DescriptorUse};
     use crate::transport::{ClientOrigin, SocketStream, TlsSocket};
 
-    renamed!(Origin = ClientOrigin);
-    renamed!(Stream = SocketStream);
-    renamed!(Tls<S> = TlsSocket<S>);
+    #[deprecated = "use `ClientOrigin`"]
+    pub type Origin = ClientOrigin;
+    #[deprecated = "use `SocketStream`"]
+    pub type Stream = SocketStream;
+    #[deprecated = "use `TlsSocket<S>`"]
+    pub type Tls<S> = TlsSocket<S>;
 
     impl DescriptorReserve {
-        renamed!(fn has(self: &mut Self, new: &impl AsFd, of: DescriptorUse) -> bool = includes);
-        renamed!(fn has_next(self: &mut Self, open: &impl AsFd, of: DescriptorUse) -> bool = includes_next);
+        #[deprecated = "use `includes`"]
+        pub fn has(&mut self, new: &impl AsFd, of: DescriptorUse) -> bool {
+            self.includes(new, of)
+        }
+
+        #[deprecated = "use `includes_next`"]
+        pub fn has_next(&mut self, open: &impl AsFd, of: DescriptorUse) -> bool {
+            self.includes_next(open, of)
+        }
     }
 
     impl<S> TlsSocket<S> {
-        renamed!(fn below(self: &Self) -> &S = inner);
+        #[deprecated = "use `inner`"]
+        pub fn below(&self) -> &S {
+            self.inner()
+        }
     }
 }
 
 pub(crate) mod upstream {
     use crate::upstream::OwnConnectionEntry;
 
-    renamed!(Entry = OwnConnectionEntry);
+    #[deprecated = "use `OwnConnectionEntry`"]
+    pub type Entry = OwnConnectionEntry;
 }

@@ -14,11 +14,16 @@ use super::{DrainOutcome, DrainTimes, Lifecycle, ReloadSignal, Reloader, Shutdow
 use crate::config::{LimitsFile, TlsFiles};
 use crate::telemetry::Metrics;
 
-renamed!(Certificates = FileReloader);
-renamed!(Hangups = ReloadSignal);
-renamed!(Outcome = DrainOutcome);
-renamed!(Patience = DrainTimes);
-renamed!(Stage = ShutdownStage);
+#[deprecated = "use `FileReloader`"]
+pub type Certificates = FileReloader;
+#[deprecated = "use `ReloadSignal`"]
+pub type Hangups = ReloadSignal;
+#[deprecated = "use `DrainOutcome`"]
+pub type Outcome = DrainOutcome;
+#[deprecated = "use `DrainTimes`"]
+pub type Patience = DrainTimes;
+#[deprecated = "use `ShutdownStage`"]
+pub type Stage = ShutdownStage;
 
 impl Lifecycle {
     /// The time at which the calling connection ends, if the relay does not serve it. Each connection asks once.
@@ -28,8 +33,15 @@ impl Lifecycle {
         })
     }
 
-    renamed!(fn draining(self: &Self) -> bool = is_draining);
-    renamed!(fn note_cut(self: &Self) = record_cut);
+    #[deprecated = "use `is_draining`"]
+    pub fn draining(&self) -> bool {
+        self.is_draining()
+    }
+
+    #[deprecated = "use `record_cut`"]
+    pub fn note_cut(&self) {
+        self.record_cut()
+    }
 }
 
 /// The files that may change. Without an interval, they are checked only after SIGHUP.
