@@ -1,4 +1,5 @@
 # Finds what no change triggers: a fault that the fixed seeds miss, and a new advisory for a dependency.
+# Also runs all system tests, which take too long for each change.
 name: Weekly
 
 on:
@@ -10,6 +11,28 @@ permissions:
   contents: read
 
 jobs:
+  system:
+    runs-on: ubuntu-24.04
+    container:
+      # The tools need Debian 12. Some tests create network namespaces, or wait for the end of an orphaned process.
+      image: rust:1-bookworm
+      options: --privileged --init
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 20
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: tests/clients/go/go.mod
+          cache: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: apt-get update && apt-get install --yes python3-dev
+      - run: tests/run tools system
+
   seeds:
     runs-on: ubuntu-24.04
     timeout-minutes: 90

@@ -1,10 +1,8 @@
 //! mosquitto takes the addresses and the users of devices from sizegate's PROXY header.
 //!
-//! That needs mosquitto 2.1, which `tests/steps/newer-brokers` provides. With mosquitto 2.0, each test checks instead
-//! that the broker refuses the setting, which is why the manual sends its users to issued certificates.
+//! That needs mosquitto 2.1, because 2.0 does not know the setting.
 
 use std::fs;
-use std::process::Command;
 
 use serde_json::json;
 
@@ -12,10 +10,8 @@ use crate::generate::Valid;
 use crate::support::{Certificates, Mosquitto, Running, Sidecar, free_port, wait_for};
 
 #[test]
-fn only_mosquitto_2_1_takes_the_user_from_the_header() {
-    let Some(site) = Site::start(&listener_of_the_manual()) else {
-        return;
-    };
+fn mosquitto_2_1_takes_the_user_from_the_header() {
+    let site = Site::start(&listener_of_the_manual());
     site.certificates.client("bob", "O=Acme,CN=bob", Valid::Now);
     // sizegate has no revocation list here, so this device is another `bob`.
     site.certificates.client("revoked", "CN=bob", Valid::Now);
@@ -30,10 +26,8 @@ fn only_mosquitto_2_1_takes_the_user_from_the_header() {
 }
 
 #[test]
-fn only_mosquitto_2_1_sees_the_address_and_user_of_a_device_that_tries_to_resume() {
-    let Some(site) = Site::start(&listener_of_the_manual()) else {
-        return;
-    };
+fn mosquitto_2_1_sees_the_address_and_user_of_a_device_that_tries_to_resume() {
+    let site = Site::start(&listener_of_the_manual());
     let sidecar = site.sidecar("--tls-client-ca @ca.crt");
     // sizegate verifies the certificate for each connection, so the header always has the name.
     assert_eq!(
@@ -48,12 +42,9 @@ fn only_mosquitto_2_1_sees_the_address_and_user_of_a_device_that_tries_to_resume
 }
 
 #[test]
-fn only_mosquitto_2_1_sees_the_address_and_tls_of_a_resumed_session() {
+fn mosquitto_2_1_sees_the_address_and_tls_of_a_resumed_session() {
     // The last setting rejects a client whose header has no TLS fields.
-    let Some(site) = Site::start("enable_proxy_protocol 2\nproxy_protocol_v2_require_tls true")
-    else {
-        return;
-    };
+    let site = Site::start("enable_proxy_protocol 2\nproxy_protocol_v2_require_tls true");
     assert_eq!(
         site.log_in_twice(&site.sidecar("")),
         json!({"tls12-first": false, "tls12-second": true, "tls13-first": false, "tls13-second": true})
@@ -72,29 +63,19 @@ struct Site {
 }
 
 impl Site {
-    /// Starts the broker with these settings for that listener. Returns none once mosquitto 2.0 has refused them.
-    fn start(settings: &str) -> Option<Self> {
+    /// Starts the broker with these settings for that listener.
+    fn start(settings: &str) -> Self {
         let (certificates, port) = (Certificates::new(), free_port());
         let at = certificates.file("");
         fs::write(certificates.file("acl"), "pattern write %u\n").unwrap();
         let configuration = format!(
             "user root\nacl_file {at}acl\nlog_dest file {at}log\nlistener {port} 127.0.0.1\n{settings}\n"
         );
-        if is_mosquitto_2_0() {
-            let file = certificates.file("mosquitto.conf");
-            fs::write(&file, configuration).unwrap();
-            let mut command = Command::new(Mosquitto::program());
-            command.args(["-c", &file]);
-            let output = Running::start_by(command).finish();
-            let error = "Unknown configuration variable \"enable_proxy_protocol\"";
-            assert!(output.errors.contains(error), "{output:?}");
-            return None;
-        }
-        Some(Self {
-            _broker: Mosquitto::start(&configuration),
+        Self {
+            _broker: Mosquitto::start_newer(&configuration),
             port,
             certificates,
-        })
+        }
     }
 
     /// Starts a sizegate that ends TLS and sends the header, with these further flags.
@@ -128,11 +109,6 @@ fn listener_of_the_manual() -> String {
     let page = include_str!("../../docs/integrations/mosquitto.md");
     let (_, block) = page.split_once("listener 18883 127.0.0.1\n").unwrap();
     block.split_once("```").unwrap().0.to_owned()
-}
-
-fn is_mosquitto_2_0() -> bool {
-    let help = Command::new(Mosquitto::program()).arg("-h").output();
-    help.unwrap().stdout.starts_with(b"mosquitto version 2.0.")
 }
 
 /// The devices' address, which differs from the address from which sizegate connects.

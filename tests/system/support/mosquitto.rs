@@ -1,16 +1,17 @@
 //! mosquitto as a broker.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use tempfile::TempDir;
 
-use super::{free_port, wait_for};
+use super::{free_port, installed, wait_for};
 
 /// A running mosquitto. Dropping it kills the process.
 #[derive(Debug)]
 pub struct Mosquitto {
+    program: PathBuf,
     child: Child,
     /// The address on which it listens.
     pub address: SocketAddr,
@@ -20,20 +21,35 @@ pub struct Mosquitto {
 impl Mosquitto {
     /// Starts it on a free port, with these lines of configuration, and waits until it accepts clients.
     pub fn start(configuration: &str) -> Self {
+        Self::on_a_free_port(Self::program(), configuration)
+    }
+
+    /// Like [`Mosquitto::start`], but with version 2.1 or later.
+    pub fn start_newer(configuration: &str) -> Self {
+        let program = installed("SIZEGATE_TEST_MOSQUITTO", "target/test-mosquitto/mosquitto");
+        Self::on_a_free_port(program.into(), configuration)
+    }
+
+    fn on_a_free_port(program: PathBuf, configuration: &str) -> Self {
         let port = free_port();
         let lines = format!(
             "listener {port} 127.0.0.1\nallow_anonymous true\nmax_queued_messages 0\n\
              queue_qos0_messages true\nlog_dest stderr\n{configuration}\n"
         );
-        Self::start_exactly(port, &lines)
+        Self::launch(program, port, &lines)
     }
 
     /// Starts it with only this configuration, and waits until it accepts clients on this port.
     pub fn start_exactly(port: u16, lines: &str) -> Self {
+        Self::launch(Self::program(), port, lines)
+    }
+
+    fn launch(program: PathBuf, port: u16, lines: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join("mosquitto.conf"), lines).unwrap();
         let mut broker = Self {
-            child: Self::spawn(&folder),
+            child: Self::spawn(&program, &folder),
+            program,
             address: SocketAddr::from((Ipv4Addr::LOCALHOST, port)),
             folder,
         };
@@ -49,12 +65,12 @@ impl Mosquitto {
 
     /// Starts it again on the same port.
     pub fn start_again(&mut self) {
-        self.child = Self::spawn(&self.folder);
+        self.child = Self::spawn(&self.program, &self.folder);
         self.wait_until_it_accepts();
     }
 
-    fn spawn(folder: &TempDir) -> Child {
-        Command::new(Self::program())
+    fn spawn(program: &Path, folder: &TempDir) -> Child {
+        Command::new(program)
             .arg("-c")
             .arg(folder.path().join("mosquitto.conf"))
             .stdin(Stdio::null())
