@@ -8,7 +8,7 @@ pub use crate::compat::config::run_service;
 use crate::config::Setup;
 use crate::lifecycle::{DrainOutcome, report_readiness};
 use crate::run::{RunError, Sidecar};
-use crate::{commands, telemetry};
+use crate::{commands, memory, telemetry};
 
 /// Carries out a command line, with the program's name first.
 pub fn run(argv: &[OsString]) -> Result<DrainOutcome, EarlyExit> {
@@ -20,6 +20,7 @@ pub fn run(argv: &[OsString]) -> Result<DrainOutcome, EarlyExit> {
 
 /// Runs the proxy as the whole process. A program that embeds a sidecar has a log and a readiness of its own.
 pub(crate) fn serve(setup: Setup) -> Result<DrainOutcome, RunError> {
+    memory::avoid_huge_pages();
     let (level, format) = (setup.flags.log_level, setup.flags.log_format);
     telemetry::start(telemetry::LogSettings { level, format })?;
     Sidecar::open(setup)?.run_with(report_readiness)

@@ -24,7 +24,7 @@ use super::activity::{Activity, Recent};
 use super::client_counters::ClientCounters;
 use super::departed::{Claim, SpareRows};
 use super::histogram::plausible;
-use super::history::{History, Period, Sums, may_cover};
+use super::history::{History, Period, Sums, SumsHistory, may_cover};
 use super::logins::Presence;
 use super::pace::{Busiest, Pace};
 use super::timeline::{Party, Ranked, Visitors};
@@ -79,7 +79,7 @@ struct ListedClient {
     handicap: Weight,
     /// None if its login is unknown.
     presence: Option<Arc<Presence>>,
-    history: Box<[History; 2]>,
+    history: Box<[SumsHistory; 2]>,
     denied_before: Box<History<Loads>>,
     pace: Box<Pace>,
     activity: Box<Activity>,
@@ -448,7 +448,7 @@ impl ListedClients {
     }
 }
 
-/// The most clients with counters. Their histories take 2.6 MiB.
+/// The most clients with counters. Their rows take about 1 MiB, or 4 MiB if each has messages of all sizes.
 pub(crate) const MOST_CLIENTS: usize = 512;
 /// The most of them that stay for their messages.
 const MAX_CHATTY: usize = 64;

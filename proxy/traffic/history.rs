@@ -64,7 +64,7 @@ impl Sub for Sums {
 
 /// The sums at the beginnings of the latest periods, the newest first.
 #[derive(Clone, Debug, Default)]
-pub(super) struct History<T = Sums> {
+pub(super) struct History<T> {
     /// Of [`Period::Hour`].
     hour: [T; HOUR_PERIODS],
     /// Of [`Period::Day`].
@@ -106,13 +106,6 @@ impl History<u64> {
     }
 }
 
-impl History {
-    /// The messages of the last hour and of the last day.
-    pub(super) fn latest(&self, now: Sums) -> [Sums; 2] {
-        self.earliest().map(|earlier| now - earlier)
-    }
-}
-
 impl History<Loads> {
     /// The messages of the last hour and of the last day.
     pub(super) fn loads(&self, now: Loads) -> Figures<Load> {
@@ -121,6 +114,52 @@ impl History<Loads> {
                 .map(|earlier| *now.since(earlier).of(direction))
                 .into()
         })
+    }
+}
+
+/// The history of [`Sums`]. It omits the buckets without messages, because most clients use only a few of them.
+#[derive(Debug, Default)]
+pub(super) struct SumsHistory {
+    /// Each with its index in [`Sums::counts`].
+    counts: Vec<(usize, History<u64>)>,
+    bytes: History<u64>,
+    refused: History<u64>,
+}
+
+impl SumsHistory {
+    /// Keeps the sums at the beginning of a period.
+    pub(super) fn begin(&mut self, period: Period, sums: Sums) {
+        self.bytes.begin(period, sums.bytes);
+        self.refused.begin(period, sums.refused);
+
+        for (bucket, count) in sums.counts.into_iter().enumerate() {
+            let known = self.counts.iter_mut().find(|(index, _)| *index == bucket);
+            if let Some((_, history)) = known {
+                history.begin(period, count);
+            } else if count > 0 {
+                let mut history = History::default();
+                history.begin(period, count);
+                self.counts.reserve_exact(1);
+                self.counts.push((bucket, history));
+            }
+        }
+    }
+
+    /// The messages of the last hour and of the last day.
+    pub(super) fn latest(&self, now: Sums) -> [Sums; 2] {
+        let mut hour = Sums::default();
+        let mut day = Sums::default();
+        [hour.bytes, day.bytes] = self.bytes.earliest();
+        [hour.refused, day.refused] = self.refused.earliest();
+
+        for (bucket, history) in &self.counts {
+            if let (Some(hour), Some(day)) =
+                (hour.counts.get_mut(*bucket), day.counts.get_mut(*bucket))
+            {
+                [*hour, *day] = history.earliest();
+            }
+        }
+        [now - hour, now - day]
     }
 }
 
@@ -150,7 +189,7 @@ impl Period {
         uptime.as_secs() / self.seconds()
     }
 
-    /// The time that [`History::latest`] covers.
+    /// The time that [`SumsHistory::latest`] covers.
     pub(super) fn covered(self, uptime: Duration) -> Duration {
         let kept = match self {
             Self::Hour => HOUR_PERIODS,
@@ -172,3 +211,22 @@ impl Period {
 pub(super) const HOUR_PERIODS: usize = 4;
 /// Six whole periods and the current one.
 const DAY_PERIODS: usize = 7;
+
+#[cfg(test)]
+#[test]
+fn a_history_without_empty_buckets_has_the_figures_of_a_full_one() {
+    let mut sparse = SumsHistory::default();
+    let mut full = History::<Sums>::default();
+    let mut now = Sums::default();
+    for step in 0..60 {
+        now.counts[[7, 2, Histogram::BUCKETS - 1][step / 20]] += 3;
+        now.bytes += 100;
+        now.refused += 1;
+        assert_eq!(sparse.latest(now), full.earliest().map(|then| now - then));
+
+        let period = Period::ALL[step % 2];
+        sparse.begin(period, now);
+        full.begin(period, now);
+    }
+    assert_eq!(sparse.counts.capacity(), 3);
+}

@@ -6,7 +6,7 @@
 use gate::{Direction, Histogram};
 use tokio::time::Instant;
 
-use super::history::{History, Period, Sums};
+use super::history::{History, Period, Sums, SumsHistory};
 use super::{Figures, Load, Loads};
 
 #[derive(Debug, Default)]
@@ -19,10 +19,10 @@ pub(super) struct Totals {
 
 #[derive(Debug, Default)]
 struct DirectionTotals {
-    all_before: History,
+    all_before: SumsHistory,
     /// Since the last reload. Only the sizes are counted.
     over_default: Sums,
-    over_default_before: History,
+    over_default_before: SumsHistory,
 }
 
 impl Totals {
@@ -50,7 +50,7 @@ impl Totals {
         self.reloaded = Some(now);
         for totals in &mut self.directions {
             totals.over_default = Sums::default();
-            totals.over_default_before = History::default();
+            totals.over_default_before = SumsHistory::default();
         }
     }
 
