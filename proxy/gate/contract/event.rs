@@ -35,7 +35,8 @@ pub enum GateEvent {
 pub struct LoginReport {
     /// Whether it was accepted.
     pub outcome: LoginOutcome,
-    /// Whether the client uses MQTT without a user name or a certificate. RabbitMQ logs it in as `guest`.
+    /// Whether the client uses MQTT without a user name, and the broker sees no certificate of it. RabbitMQ logs it in
+    /// as `guest`.
     pub is_nameless: bool,
     /// Whether the broker has called itself RabbitMQ. It can do so only in AMQP.
     pub has_met_rabbitmq: bool,

@@ -301,7 +301,7 @@ impl Guard {
                 ..
             }
         ) && self.grammar.addresses == AddressSyntax::Topic
-            && self.names.subject.is_none()
+            && self.presented_subject().is_none()
     }
 
     pub(super) fn checks_login(&self) -> bool {

@@ -53,10 +53,10 @@ fn a_local_missing_or_unreadable_user_is_not_authorized_in_any_mode() {
 }
 
 #[test]
-fn an_mqtt_login_has_no_name_only_without_a_user_and_a_certificate() {
+fn an_mqtt_login_has_no_name_despite_a_certificate_that_only_sizegate_sees() {
     for (user, subject, expected) in [
         ("", None, true),
-        ("", Some("CN=alice"), false),
+        ("", Some("CN=alice"), true),
         ("alice", None, false),
     ] {
         let mut gate = accepted(Terms::DEFAULT.subject(subject), "mqtt", user);
