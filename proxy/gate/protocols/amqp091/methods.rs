@@ -13,6 +13,7 @@ use super::frames::fault;
 use super::handshake::unexpected;
 use super::incoming::ContentMethod;
 use super::stopping::TX_COMMIT_OK;
+use super::temporary::QueueKind;
 use crate::contract::{BrokerLimit, LimitSign, QueueId, Recorder, Side};
 use crate::guard::JobSupply;
 use crate::quirks::rabbitmq::exceeded_size;
@@ -240,8 +241,7 @@ impl Connection {
             no_ack: false,
         }) = method
         {
-            self.temporary.consume(&mut state.queues, queue);
-            if !self.temporary.contains(&state.queues, queue) {
+            if self.temporary.consume(&mut state.queues, queue) == QueueKind::Lasting {
                 let id = || QueueId::new(self.guard.identity().vhost, queue);
                 match method {
                     Method::BasicGet(_) => state.consumers.poll(id),

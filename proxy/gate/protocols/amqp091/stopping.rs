@@ -72,9 +72,10 @@ impl Connection {
     pub(super) fn skip_further_jobs(&mut self) {
         // A mere subscriber would lose its skipped events. A worker's are skipped with its jobs, because they would
         // keep it connected while it holds those jobs back.
-        let works = self.channels.iter().any(|(_, state)| {
-            state.queues.has_lasting() || state.has_published && self.temporary.may_be_shared()
-        });
+        let works = self
+            .channels
+            .iter()
+            .any(|(_, state)| state.queues.may_share_jobs());
         // Without its consumers, a delivery without acknowledgements would pass for a job, and be lost.
         self.skips_jobs |=
             self.follows_consumers() && (works || self.job_supply == JobSupply::Withheld);

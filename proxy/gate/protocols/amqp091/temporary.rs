@@ -1,29 +1,37 @@
 //! The queues that a connection has declared as exclusive or auto-delete, which the broker deletes with their last consumer.
 //!
-//! Their deliveries cannot return to the broker, so an early end in a shutdown would only cost their subscriber further
-//! messages. A queue that is not known to be temporary counts as lasting.
+//! An early end in a shutdown could delete such a queue with its open deliveries, so their consumer may finish them
+//! first. A queue that is not known to be temporary counts as lasting.
 
 use std::hash::{DefaultHasher, Hasher};
 
 use parsers::internal::TemporaryQueue;
 
-/// The temporary queues of one connection.
-#[derive(Debug, Default)]
-pub(super) struct TemporaryQueues {
-    /// Hashes of the names; at most [`MAX_QUEUES`], the latest last.
-    hashes: Vec<u64>,
-    may_be_shared: bool,
+/// What becomes of a queue's open deliveries when their consumer ends. A later kind keeps them more surely.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum QueueKind {
+    /// It is exclusive, or the broker has chosen its name. They are deleted.
+    Private,
+    /// It is auto-delete, and other connections can know its name. They return if one of those consumes too.
+    Shareable,
+    /// They return.
+    #[default]
+    Lasting,
 }
+
+/// The hashed names of one connection's temporary queues; at most [`MAX_QUEUES`], the latest last.
+#[derive(Debug, Default)]
+pub(super) struct TemporaryQueues(Vec<(u64, QueueKind)>);
 
 /// The queues from which one channel consumes.
 #[derive(Debug, Default)]
 pub(super) struct ChannelQueues {
-    /// Whether its latest queue.declare was temporary. An empty name stands for that queue.
-    is_latest_temporary: bool,
+    /// The queue of its latest queue.declare. An empty name stands for that queue.
+    latest: QueueKind,
     /// Whether the broker still has to choose the name of that queue.
     awaits_name: bool,
-    /// Whether all its consumers with acknowledgements have had a temporary queue; none before the first.
-    are_temporary: Option<bool>,
+    /// The highest kind among its consumers with acknowledgements; none before the first.
+    consumed: Option<QueueKind>,
 }
 
 impl TemporaryQueues {
@@ -34,13 +42,16 @@ impl TemporaryQueues {
         channel: &mut ChannelQueues,
         queue: Option<TemporaryQueue<'_>>,
     ) {
-        self.may_be_shared |=
-            queue.is_some_and(|queue| !queue.is_exclusive && !queue.name.is_empty());
-        let temporary = queue.map(|queue| queue.name);
-        channel.is_latest_temporary = temporary.is_some();
-        channel.awaits_name = temporary == Some(b"");
-        if let Some(name @ [_, ..]) = temporary {
-            self.add(name);
+        channel.latest = match queue {
+            Some(queue) if queue.is_exclusive || queue.name.is_empty() => QueueKind::Private,
+            Some(_) => QueueKind::Shareable,
+            None => QueueKind::Lasting,
+        };
+
+        let name = queue.map(|queue| queue.name);
+        channel.awaits_name = name == Some(b"");
+        if let Some(name @ [_, ..]) = name {
+            self.add(name, channel.latest);
         }
     }
 
@@ -49,47 +60,48 @@ impl TemporaryQueues {
     #[cold]
     pub(super) fn declare_ok(&mut self, channel: &mut ChannelQueues, name: &[u8]) {
         if name.starts_with(b"amq.") && std::mem::take(&mut channel.awaits_name) {
-            self.add(name);
+            self.add(name, QueueKind::Private);
         }
     }
 
-    /// Whether the queue that a channel names is known to be temporary.
-    pub(super) fn contains(&self, channel: &ChannelQueues, queue: &[u8]) -> bool {
-        match queue {
-            b"" => channel.is_latest_temporary,
-            name => !self.hashes.is_empty() && self.hashes.contains(&hash(name)),
-        }
+    /// Records a basic.consume or a basic.get with acknowledgements, and returns the kind of its queue.
+    pub(super) fn consume(&self, channel: &mut ChannelQueues, queue: &[u8]) -> QueueKind {
+        let kind = match queue {
+            b"" => channel.latest,
+            name => self.kind_of(name),
+        };
+        channel.consumed = Some(channel.consumed.map_or(kind, |earlier| earlier.max(kind)));
+        kind
     }
 
-    /// Records a basic.consume or a basic.get with acknowledgements.
-    pub(super) fn consume(&self, channel: &mut ChannelQueues, queue: &[u8]) {
-        if channel.are_temporary != Some(false) {
-            channel.are_temporary = Some(self.contains(channel, queue));
+    fn kind_of(&self, name: &[u8]) -> QueueKind {
+        // This saves a hash for each basic.get of most clients.
+        if self.0.is_empty() {
+            return QueueKind::Lasting;
         }
+
+        let wanted = hash(name);
+        let found = self.0.iter().rfind(|(known, _)| *known == wanted);
+        found.map_or(QueueKind::Lasting, |(_, kind)| *kind)
     }
 
-    /// Whether other connections may consume from one of them too. Its jobs can then return, until the last one ends.
-    pub(super) fn may_be_shared(&self) -> bool {
-        self.may_be_shared
-    }
-
-    fn add(&mut self, name: &[u8]) {
-        if self.hashes.len() == MAX_QUEUES {
-            self.hashes.remove(0);
+    fn add(&mut self, name: &[u8], kind: QueueKind) {
+        if self.0.len() == MAX_QUEUES {
+            self.0.remove(0);
         }
-        self.hashes.push(hash(name));
+        self.0.push((hash(name), kind));
     }
 }
 
 impl ChannelQueues {
-    /// Whether the channel's open deliveries may outlast the connection.
+    /// Whether the channel's open deliveries may outlast all consumers of their queue.
     pub(super) fn may_last(&self) -> bool {
-        self.are_temporary != Some(true)
+        self.consumed.is_none_or(|kind| kind == QueueKind::Lasting)
     }
 
-    /// Whether the channel has consumed or polled a queue that is not known to be temporary.
-    pub(super) fn has_lasting(&self) -> bool {
-        self.are_temporary == Some(false)
+    /// Whether the channel has consumed or polled a queue whose jobs another connection can take over.
+    pub(super) fn may_share_jobs(&self) -> bool {
+        self.consumed.is_some_and(|kind| kind != QueueKind::Private)
     }
 }
 

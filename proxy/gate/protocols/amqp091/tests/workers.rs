@@ -333,12 +333,15 @@ fn only_further_jobs_are_skipped_before_a_shutdown_and_none_is_acknowledged() {
 #[test]
 fn the_deliveries_of_a_temporary_queue_are_skipped_only_for_a_worker() {
     let (exclusive, auto_delete) = (0x04, 0x08);
+    let declare_other = method(1, (50, 10), &[b"\0\0\x04jobs", &[auto_delete], &[0; 4]]);
     for (bits, other_work, is_skipped) in [
         (exclusive, heartbeat(), false),
         (exclusive, publish(10), false),
         (exclusive, worker("c"), true),
         (exclusive, get(1, false), true),
-        (auto_delete, heartbeat(), false),
+        (exclusive, [declare_other, publish(10)].concat(), false),
+        (exclusive | auto_delete, heartbeat(), false),
+        (auto_delete, heartbeat(), true),
         (auto_delete, publish(10), true),
     ] {
         let mut gate = opened(Terms::DEFAULT);
