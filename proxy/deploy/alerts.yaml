@@ -252,10 +252,11 @@ groups:
             The shutdown takes longer than --drain-timeout and --linger allow.
 
       - alert: SizegateCertificateExpires
-        # Many revocation lists are valid for only a day.
+        # Many revocation lists are valid for only a day. Both alerts also wait for the last fifth of a life.
         expr: >-
-          sizegate_certificate_expiry_timestamp_seconds{role!="client-crl"} - time() < 7 * 86400
-          or sizegate_certificate_expiry_timestamp_seconds{role="client-crl"} - time() < 4 * 3600
+          (sizegate_certificate_expiry_timestamp_seconds{role!="client-crl"} - time() < 7 * 86400
+          or sizegate_certificate_expiry_timestamp_seconds{role="client-crl"} - time() < 4 * 3600)
+          unless sizegate_certificate_expires_soon_timestamp_seconds > time()
         for: 1h
         labels:
           severity: warning
@@ -266,7 +267,9 @@ groups:
             file; sizegate reloads it without a restart.
 
       - alert: SizegateCertificateExpiresToday
-        expr: sizegate_certificate_expiry_timestamp_seconds{role!="client-crl"} - time() < 86400
+        expr: >-
+          sizegate_certificate_expiry_timestamp_seconds{role!="client-crl"} - time() < 86400
+          unless sizegate_certificate_expires_soon_timestamp_seconds > time()
         labels:
           severity: critical
         annotations:

@@ -1,5 +1,6 @@
 //! Reports the dates of certificates and revocation lists, when they are loaded and when they expire.
 
+use std::cmp::Reverse;
 use std::time::{Duration, SystemTime};
 
 use certs::{CertificateValidity, Lifetime};
@@ -66,7 +67,7 @@ impl<'a> Expiries<'a> {
         }
     }
 
-    /// Sets the metric, and returns the dates of all files.
+    /// Sets the metrics, and returns the dates of all files.
     fn update(&mut self, now: SystemTime) -> Vec<Dated> {
         let lists = self.files.revocation_lists();
         self.update_problems(now);
@@ -79,14 +80,21 @@ impl<'a> Expiries<'a> {
                 all.push(dated);
             }
         }
+
+        // Several files may have one role. Each metric ends up with the earliest time.
+        let metrics = &self.services.metrics;
         self.ahead.clone_from(&all);
-        // Several files may have one role. The metric ends up with the first to expire.
         self.ahead
-            .sort_by_key(|(_, it)| std::cmp::Reverse(it.not_after));
+            .sort_by_key(|(_, lifetime)| Reverse(soon_from(lifetime)));
         for (role, lifetime) in &self.ahead {
-            let metrics = &self.services.metrics;
+            metrics.certificate_expires_soon(role, soon_from(lifetime));
+        }
+        self.ahead
+            .sort_by_key(|(_, lifetime)| Reverse(lifetime.not_after));
+        for (role, lifetime) in &self.ahead {
             metrics.certificate_expiry(role, lifetime.not_after);
         }
+
         self.ahead.retain(|(_, it)| it.not_after >= now);
         all
     }
@@ -103,11 +111,9 @@ pub(crate) enum Expiry {
 
 impl Expiry {
     pub(crate) fn of(lifetime: &Lifetime, now: SystemTime) -> Self {
-        let life = lifetime.not_after.duration_since(lifetime.not_before);
-        let notice = LAST_DAYS.min(life.unwrap_or_default() / PARTS_OF_LIFE);
         match lifetime.at(now) {
             CertificateValidity::NotYetValid => Self::NotYetValid,
-            CertificateValidity::Valid if now + notice < lifetime.not_after => Self::Distant,
+            CertificateValidity::Valid if now < soon_from(lifetime) => Self::Distant,
             CertificateValidity::Valid => Self::Soon,
             CertificateValidity::Expired => Self::Past,
         }
@@ -125,6 +131,12 @@ impl Expiry {
             humantime::format_rfc3339_seconds(time)
         )
     }
+}
+
+/// The time from which an expiry is [`Expiry::Soon`].
+fn soon_from(lifetime: &Lifetime) -> SystemTime {
+    let life = lifetime.not_after.duration_since(lifetime.not_before);
+    lifetime.not_after - LAST_DAYS.min(life.unwrap_or_default() / PARTS_OF_LIFE)
 }
 
 fn log((role, lifetime): &Dated, now: SystemTime) {

@@ -182,6 +182,12 @@ impl MetricRegistry {
         gauge.set(seconds(not_after));
     }
 
+    /// Records from when a certificate of a role is close to its expiry.
+    pub(crate) fn certificate_expires_soon(&self, role: &'static str, from: SystemTime) {
+        let gauges = &self.families.certificate_expires_soon;
+        gauges.with_label_values(&[role]).set(seconds(from));
+    }
+
     /// Counts a successful reload of the limits file, and records its time.
     pub(crate) fn limits_reloaded(&self) {
         let reloads = &self.families.limits_reloads;

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
 
 use sizegate::telemetry::{Metrics, UPSTREAM_REASONS};
 
@@ -63,10 +62,12 @@ fn the_tables_list_all_served_metrics() {
     let mut documented: BTreeMap<_, _> = rows.collect();
 
     let metrics = Metrics::new(gate::protocols::PROTOCOLS, &[], &[]).unwrap();
-    // This metric exists only with TLS.
-    metrics.certificate_expiry("server", SystemTime::now());
-    // Those of the rules exist only in a program.
-    let text = metrics.render() + &support::Conversation::start(&[]).sidecar.get("/metrics").1;
+    // The metrics of the rules exist only in a program, and those of certificates only with TLS.
+    let certificates = support::Certificates::new();
+    let flags = certificates.flags(&["--tls-cert", "@server.crt", "--tls-key", "@server.key"]);
+    let sidecar = support::Conversation::start(&flags).sidecar;
+    sidecar.nth_line("certificate in force", 1);
+    let text = metrics.render() + &sidecar.get("/metrics").1;
     let types = text
         .lines()
         .filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' '));

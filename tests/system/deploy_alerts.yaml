@@ -126,6 +126,14 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing", alertname="SizegateCertificateExpiresToday"})
         eval_time: 90m
         exp_samples: [{labels: '{alertname="SizegateCertificateExpiresToday"}', value: 1}]
+  # A certificate that lives for 24 hours.
+  - interval: 1m
+    input_series:
+      - {series: 'sizegate_certificate_expiry_timestamp_seconds{role="server"}', values: 86400x1260}
+      - {series: 'sizegate_certificate_expires_soon_timestamp_seconds{role="server"}', values: 69120x1260}
+    promql_expr_test:
+      - {expr: 'ALERTS{role="server"}', eval_time: 19h, exp_samples: []}
+      - {expr: 'count(ALERTS{alertstate="firing", role="server"})', eval_time: 21h, exp_samples: [{labels: '{}', value: 2}]}
   - interval: 1m
     input_series: [{series: 'sizegate_certificate_last_reload_successful', values: 1x5 0x85}]
     promql_expr_test:

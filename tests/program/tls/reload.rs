@@ -120,6 +120,29 @@ fn the_expiry_of_each_certificate_is_a_metric_and_a_warning() {
 }
 
 #[test]
+fn the_last_fifth_of_a_short_life_is_a_metric() {
+    let mut params = rcgen::CertificateParams::new(["localhost".to_owned()]).unwrap();
+    params.not_before = rcgen::date_time_ymd(1970, 1, 2);
+    params.not_after = rcgen::date_time_ymd(1970, 1, 3);
+    let key = rcgen::KeyPair::generate().unwrap();
+    let certificates = Certificates::new();
+    fs::write(
+        certificates.file("server.crt"),
+        params.self_signed(&key).unwrap().pem(),
+    )
+    .unwrap();
+    fs::write(certificates.file("server.key"), key.serialize_pem()).unwrap();
+
+    let sidecar = start(&certificates, &SERVER).sidecar;
+    sidecar.nth_line("certificate expired", 1);
+    let name = "sizegate_certificate_expires_soon_timestamp_seconds";
+    assert_eq!(
+        sidecar.metrics().value(name, &[("role", "server")]),
+        86_400.0 + 69_120.0
+    );
+}
+
+#[test]
 fn replaced_cas_apply_to_new_clients_and_new_broker_connections() {
     let certificates = Certificates::new();
     let cas = [
