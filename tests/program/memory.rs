@@ -12,6 +12,11 @@ use crate::support::{
 };
 
 #[test]
+fn the_program_is_not_charged_for_huge_pages() {
+    assert!(!Conversation::start(&[]).sidecar.may_get_huge_pages());
+}
+
+#[test]
 fn the_size_of_a_message_does_not_affect_memory_use() {
     let play = |protocol: &str, mode: &str, verdict: &str| {
         let conversation = Conversation::start(&["--max-message-size=1Mi", "--linger=1s", mode]);

@@ -165,6 +165,11 @@ impl Sidecar {
         self.status("VmHWM:")
     }
 
+    /// Whether the kernel may give it transparent huge pages.
+    pub fn may_get_huge_pages(&self) -> bool {
+        self.status("THP_enabled:") != 0
+    }
+
     /// The number of open files and sockets.
     pub fn descriptors(&self) -> usize {
         let folder = format!("/proc/{}/fd", self.child.id());
