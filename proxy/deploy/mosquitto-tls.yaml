@@ -83,7 +83,7 @@ spec:
           type: RuntimeDefault
       initContainers:
         - name: sizegate
-          image: registry.example/sizegate:0.1.9
+          image: registry.example/sizegate:0.1.10
           terminationMessagePolicy: FallbackToLogsOnError
           restartPolicy: Always
           args:
