@@ -241,7 +241,8 @@ impl Connection {
             no_ack: false,
         }) = method
         {
-            if self.temporary.consume(&mut state.queues, queue) == QueueKind::Lasting {
+            let kind = self.temporary.consume(&mut state.queues, queue);
+            if kind == QueueKind::Lasting {
                 let id = || QueueId::new(self.guard.identity().vhost, queue);
                 match method {
                     Method::BasicGet(_) => state.consumers.poll(id),
