@@ -207,6 +207,7 @@ impl ConfigSource for ListenerSource {
         let builder = ServerConfig::builder_with_provider(provider())
             .with_protocol_versions(versions(self.files.min_version))
             .expect("the provider has cipher suites for each version");
+
         let mut cas = None;
         let mut lists = Vec::new();
         let builder = match client_ca {
@@ -214,6 +215,7 @@ impl ConfigSource for ListenerSource {
             Some(file) => {
                 let (entries, lifetime) = trust::from_file(file, CertificateRole::ClientCa)?;
                 lifetimes.push(lifetime);
+
                 let revoked = client_crl.as_ref().map(RevocationLists::load).transpose()?;
                 let cas = cas.insert(Arc::new(CaFile::new(
                     Purpose::Client,
@@ -225,6 +227,7 @@ impl ConfigSource for ListenerSource {
                         .iter()
                         .flat_map(|file| cas.revoked().lifetimes(file, cas)),
                 );
+
                 let verifier = ClientVerifier::new(Arc::clone(cas), self.client_auth);
 
                 let is_overdue = lists.iter().any(|it| it.not_after < SystemTime::now());

@@ -230,10 +230,12 @@ impl Sidecar {
             let services = services();
             spawn(shared, AdminPort { services, brokers }.serve(listener));
         }
+
         if let Some(socket) = self.live_listener {
             let listener = TcpListener::from_std(socket).map_err(RunError::Runtime)?;
             spawn(shared, live::page::serve_facts(listener, facts.clone()));
         }
+
         if let Some(listener) = self.top_listener {
             let user = rustix::process::geteuid().as_raw();
             let answers = live::socket::serve_site(listener, user, facts, Some(self.site));
@@ -291,12 +293,14 @@ async fn serve(sockets: Vec<ListeningSocket>, shared: &Arc<Relay>) -> Result<(),
         let has_tls = route.incoming.tls.is_some() || route.tls.is_some();
         let listener = TcpListener::from_std(listening.socket).map_err(RunError::Runtime)?;
         let stop = lifecycle.draining.clone();
+
         let reception = ClientReception {
             shared: Arc::clone(shared),
             route,
             run_queue: RunQueue::default(),
             time_share: has_tls.then(|| Arc::clone(&time_share)),
         };
+
         let accepting = listen::accept_for(listener, listening.port, stop, reception);
         if has_tls {
             spawn(shared, Arc::clone(&time_share).run_last(accepting));

@@ -136,6 +136,7 @@ pub fn performative<'a>(
     let body_at = header.body_at();
     let frame = input.get(..frame_len).unwrap_or(input);
     let malformed = |at, what| Err(Malformed { at, what });
+
     let wait = |at, until| {
         // If the performative does not fit into the frame, the error is reported once the frame is
         // complete.
@@ -169,6 +170,7 @@ pub fn performative<'a>(
         Ok(Parsed::NeedMore(more)) => return wait(list_at, list_at + more),
         Err(what) => return malformed(list_at, what),
     };
+
     let fields_at = list_at + list.fields_at;
     let end = list_at + list.end;
     if end > frame_len {
@@ -177,12 +179,14 @@ pub fn performative<'a>(
     if end > ceiling {
         return malformed(list_at, Fault::OverCeiling);
     }
+
     let (Some(head), Some(fields)) = (frame.get(..end), frame.get(fields_at..end)) else {
         return Ok(Parsed::NeedMore(end));
     };
     if let Err((at, what)) = check_fields(fields, list.count) {
         return malformed(fields_at + at, what);
     }
+
     Ok(Parsed::Value(Performative {
         header: *header,
         descriptor,

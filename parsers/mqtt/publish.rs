@@ -134,6 +134,7 @@ pub fn publish<'a>(
     let packet_len = header.packet_len();
     let beyond = |at| Err(Fault::FieldBeyondPacket { at, packet_len });
     let qos = (header.flags >> 1) & 0b11;
+
     let topic_at = header.len + 2;
     if topic_at > packet_len {
         return beyond(header.len);
@@ -141,6 +142,7 @@ pub fn publish<'a>(
     let Some(&[high, low]) = input.get(header.len..topic_at) else {
         return Ok(Parsed::NeedMore(topic_at));
     };
+
     let id_at = topic_at + usize::from(u16::from_be_bytes([high, low]));
     let id_len = if qos == 0 { 0 } else { 2 };
     let properties_at = id_at + id_len;
@@ -152,6 +154,7 @@ pub fn publish<'a>(
     else {
         return Ok(Parsed::NeedMore(least));
     };
+
     let qos = match (qos, id) {
         (1, &[high, low]) => QoS::AtLeastOnce(u16::from_be_bytes([high, low])),
         (_, &[high, low]) => QoS::ExactlyOnce(u16::from_be_bytes([high, low])),

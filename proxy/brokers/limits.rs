@@ -251,11 +251,8 @@ impl EvidenceTable {
         }
 
         let size = evidence.size;
-        if self
-            .evidence
-            .insert(key, evidence)
-            .is_some_and(|old| old.size != size)
-        {
+        let replaced = self.evidence.insert(key, evidence);
+        if replaced.is_some_and(|old| old.size != size) {
             self.forget_ended_conflicts();
         }
     }

@@ -221,6 +221,7 @@ fn origins(listeners: &[Listener], declared: &[ListenerConfig]) -> Vec<Option<us
         for (position, new) in listeners.iter().enumerate() {
             let same_broker = new.destination == old.destination;
             let same_address = new.listen.address == old.listen.address;
+
             // The strongest evidence comes first. An address is weaker than a broker, because port 0 can be repeated.
             let likeness = [
                 same_broker && !shares_broker,

@@ -29,7 +29,7 @@ pub(super) fn warnings(listeners: &[ListenerConfig]) -> Vec<Warning> {
         }
 
         // That is not certain, because a packet filter may send the connection elsewhere.
-        if let Some(route) = routes.iter().find(|route| may_loop(route, upstream)) {
+        if let Some(route) = routes.iter().find(|listener| may_loop(listener, upstream)) {
             let hint = format!(
                 "is this host's own address, so sizegate would connect to itself (--listen {}) in a loop; move the broker to another port",
                 route.listen

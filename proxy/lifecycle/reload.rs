@@ -66,7 +66,7 @@ impl Reloader {
                 let reloads: Vec<_> = clients.chain(upstream).collect();
                 let reload = limits
                     .as_mut()
-                    .map(|limits| reload_limits(limits, trigger, &shared));
+                    .map(|file| reload_limits(file, trigger, &shared));
                 (reloads, limits, reload)
             });
 
@@ -75,9 +75,11 @@ impl Reloader {
                 if has_tls || limits.is_none() {
                     Self::log_reloads(&reloads, trigger, &services);
                 }
+
                 if reloads.contains(&Reload::Reloaded) {
                     expiries = Expiries::report(&self.tls, &services);
                 }
+
                 if let (Some(limits), Some(reload)) = (&limits, reload) {
                     // The new limits already apply to each next message. But an idle client counts under a new limit of
                     // connections only once it is woken, and the log line promises all of the limits.

@@ -215,11 +215,13 @@ impl<S: Socket> Pump<S> {
         if self.closing.is_draining() && !is_whole {
             self.shared.services.lifecycle.record_cut();
         }
+
         self.gate.handle_event(RelayEvent::Ended(ending));
         let mut meter = self.record.meter();
         self.gate
             .finish(&mut Recorder::new(&mut meter, &mut self.record));
         self.record.add_turn(&meter, [0; 2], &mut *self.gate);
+
         let [client, broker] = self.directions.both().map(Forwarder::first_bytes);
         self.record
             .check_broker(&PerSide { client, broker }, ending, lost, &*self.gate);
@@ -402,7 +404,8 @@ impl<S: Socket> Pump<S> {
     fn advance_closing(&mut self, cx: &mut Context<'_>) -> bool {
         if let Some(ending) = self.gate.ending() {
             self.handle(ClosingEvent::GateEnds(ending));
-            // The client would otherwise continue to send messages, which are dropped.
+
+            // Without this half close, the client would continue to send messages, which are dropped.
             let forwarders = self.directions.both();
             if forwarders
                 .iter()

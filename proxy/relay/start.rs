@@ -115,8 +115,10 @@ pub(super) async fn start_client(
 
     let buffer = shared.memory().first_buffers().from_broker;
     let sizes = BrokerSizes::like(incoming.stream.socket(), buffer);
+
     let has_broker_tls = route.tls.is_some();
     let for_broker = ticket.filter(|_| has_broker_tls);
+
     let context = Arc::clone(shared);
     let route = Arc::clone(route);
     let tls = negotiation.tls;
@@ -222,6 +224,7 @@ pub(super) async fn start_relay<'a, S: Socket + Send + 'a>(
         true => ReceiverKind::RemoteClient,
         false => ReceiverKind::LocalClient,
     });
+
     let mut dial = Some(dial);
     let mut dialled = None;
     let first_bytes = async {
@@ -237,7 +240,8 @@ pub(super) async fn start_relay<'a, S: Socket + Send + 'a>(
     let greeted = shared
         .within_handshake(&mut handshake, pin!(first_bytes))
         .await;
-    let (protocol, gate) = match greeted.and_then(|inner| inner) {
+
+    let (protocol, gate) = match greeted.and_then(|detected| detected) {
         Ok(greeted) => greeted,
         Err(ending) => {
             match ending.reason {
@@ -255,12 +259,14 @@ pub(super) async fn start_relay<'a, S: Socket + Send + 'a>(
                 }
                 _ => {}
             }
+
             // TLS sends a close_notify if the socket takes it at once.
             poll_fn(|cx| Poll::Ready(Pin::new(&mut client).poll_shutdown(cx).is_ready())).await;
             record.close_early(ending, handshake.exceeded());
             return None;
         }
     };
+
     match protocol {
         Some(protocol) => record.set_protocol(protocol),
         None if requests_websocket(source.input()) => {

@@ -85,11 +85,13 @@ impl Watch {
     ) -> Findings {
         let last = std::mem::replace(&mut self.last, snapshots.clone());
         self.pause = MAX_PAUSE.min(2 * self.pause);
+
         let received = |side| snapshots.of(side).received - last.of(side).received;
         let has_moved = |side| {
             received(side) > 0 || snapshots.of(side).acknowledged != last.of(side).acknowledged
         };
         let is_blocked = |side| snapshots.of(side).awaits == Awaited::Sink;
+
         // The client's bytes may be waiting for a broker that does not read. Under a rate, the broker still gets them.
         let is_unheard = matches!(
             snapshots.client.awaits,
@@ -110,6 +112,7 @@ impl Watch {
         if self.stall.as_ref().map_or(0, Stall::bytes) != bytes {
             self.stall = (bytes > 0).then(|| memory.stall(bytes));
         }
+
         Findings {
             has_moved: PerSide {
                 client: has_moved(Side::Client),

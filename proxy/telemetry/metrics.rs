@@ -49,6 +49,7 @@ impl MetricRegistry {
         let registry = Registry::new();
         let families = Families::new(&registry)?;
         let mut sizes = SizeHistograms::new()?;
+
         let unknown = (UNKNOWN, &[][..]);
         let mut series = HashMap::new();
         let protocols = known.chain([unknown]).map(|(name, own)| {
@@ -64,6 +65,7 @@ impl MetricRegistry {
             Ok((name, Arc::new(metrics)))
         });
         let protocols = protocols.collect::<Result<_, Error>>()?;
+
         registry.register(Box::new(sizes))?;
         registry.register(Box::new(DROPPED_LINES.clone()))?;
 
@@ -76,6 +78,7 @@ impl MetricRegistry {
         for event in ["delayed", "held"] {
             families.throttled.with_label_values(&[event, OTHER]);
         }
+
         let version = env!("CARGO_PKG_VERSION");
         families.build_info.with_label_values(&[version]).set(1);
         families.upstream_up.set(1);
@@ -83,6 +86,7 @@ impl MetricRegistry {
         families.certificates_usable.set(1);
         families.state_usable.set(1);
         families.held.set(0);
+
         let reloads = &families.certificate_reloads;
         Ok(Self {
             registry,

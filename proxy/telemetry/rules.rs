@@ -155,11 +155,13 @@ impl RuleMetrics {
                 Vec::from_iter(policy.usage().filter(|usage| usage.direction == direction));
             // The default comes last, and must not lose its series to the rules.
             rules.rotate_right(1);
+
             if rules.len() > 1 + MAX_RULES {
                 let other = key(OTHER, direction);
                 let sizes = earlier.remove(&other).unwrap_or_default();
                 table.sizes.insert(other, sizes);
             }
+
             for rule in rules.iter().take(1 + MAX_RULES) {
                 let key = key(&label(&rule.limit.rule), direction);
                 // Of two rules with the same selectors, the first one applies.
@@ -173,6 +175,7 @@ impl RuleMetrics {
                 table.sizes.insert(key, sizes);
             }
         }
+
         earlier.keys().for_each(|key| self.remove_series(key));
 
         let is_dry_run = (policy.mode() == Mode::DryRun).to_string();

@@ -126,7 +126,6 @@ impl MemoryLimit {
         traffic: &Traffic,
         logged: &mut Logged,
     ) {
-        let gauges = &metrics.families;
         let level = match memory.pressure() {
             Pressure::Closing | Pressure::Critical => ShortageLevel::Closing,
             _ if room.is_full(self.cost) => ShortageLevel::NoClients,
@@ -136,6 +135,7 @@ impl MemoryLimit {
         };
 
         let fitting_clients = room.fitting_clients(self.cost);
+        let gauges = &metrics.families;
         gauges.pressure.set(level as i64);
         gauges.fitting_clients.set(clamped(fitting_clients));
 
@@ -144,7 +144,9 @@ impl MemoryLimit {
         let problems = traffic.problems();
         problems.replace(SHORT, problem.into_iter());
 
-        if level > logged.level || level < logged.level && logged.at.elapsed() > LOG_INTERVAL {
+        let has_risen = level > logged.level;
+        let may_log_fall = level < logged.level && logged.at.elapsed() > LOG_INTERVAL;
+        if has_risen || may_log_fall {
             let used_bytes = memory.used();
             let limit = limit.bytes;
             if level == ShortageLevel::None {

@@ -26,6 +26,7 @@ pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
     let mut is_running = false;
     let mut listen = None;
     let mut faults = Vec::new();
+
     for word in words {
         let is_value = flags.last().is_some_and(|last| {
             known

@@ -202,6 +202,7 @@ impl ListedClients {
                 .visit
                 .as_ref()
                 .is_none_or(|visit| visit.is_before(self.minute()));
+
         // A new connection may belong to a listed client.
         if turn.iter().any(Contribution::completes_share)
             || matches!(connection.counters, KnownCounters::Unknown)

@@ -55,6 +55,7 @@ impl SpareRows {
             bytes: bar(|weight| weight.bytes),
             messages: bar(|weight| weight.messages).max(MIN_MESSAGES),
         };
+
         let mut sizes = Vec::from_iter(
             rows.iter()
                 .map(|(_, claim)| Reverse(claim.has_departed.then_some(claim.largest_sent))),
@@ -63,6 +64,7 @@ impl SpareRows {
         self.large_size = size
             .unwrap_or(0)
             .max(*MAX_UNSAMPLED.of(Direction::ToBroker));
+
         self.searches = self.searches.saturating_add(1);
 
         rows.retain(|(_, claim)| self.is_spare(claim));

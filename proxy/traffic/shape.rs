@@ -71,6 +71,7 @@ pub(crate) fn stem(word: &str) -> Option<&str> {
     );
     let digits = rest.bytes().filter(u8::is_ascii_digit).count();
     let is_numbered = digits == rest.len() && digits > 0;
+
     let is_hex = |text: &str| {
         text.bytes()
             .all(|byte| byte.is_ascii_hexdigit() || byte == b'-')
@@ -79,6 +80,7 @@ pub(crate) fn stem(word: &str) -> Option<&str> {
         .rsplit(['-', '_'])
         .next()
         .is_some_and(|end| end.len() > 5 && is_hex(end));
+
     let capitals = word.bytes().filter(u8::is_ascii_uppercase).count();
     let is_random = word.len() > 15 && (word.len() / 4..word.len() * 3 / 4).contains(&capitals);
     let has_number =

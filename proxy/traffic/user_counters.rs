@@ -45,6 +45,7 @@ impl UserCounters {
                 let messages = allowed.wrapping_add(over);
                 let messages_before = tally.messages.fetch_add(messages, Relaxed);
                 let bytes_before = tally.bytes.fetch_add(bytes, Relaxed);
+
                 if !counters.is_listed.load(Relaxed) {
                     has_doubled |=
                         doubles(bytes_before, bytes) || doubles(messages_before, messages);

@@ -118,10 +118,12 @@ impl ListedUsers {
         } else {
             own.offer(period)
         };
+
         // Other connections of a user without a row count for themselves, until their next sample within an hour.
         let may_have_missed =
             self.row(name).is_none() && may_cover(self.missed_at, self.minute).day;
         let minute = self.minute.max(1);
+
         if !self.largest.contains_key(name) {
             let sizes = Direction::ALL.map(|direction| {
                 if direction == note.direction {
@@ -134,6 +136,7 @@ impl ListedUsers {
             let bytes = further.bytes.max(plausible(note.size));
             self.find_row(name, sizes, Load { bytes, ..further });
         }
+
         let Some(user) = self.row(name) else {
             self.missed_at = minute;
             return;
@@ -142,12 +145,14 @@ impl ListedUsers {
         if may_have_missed {
             user.missed_at = minute + RENEWAL / 60;
         }
+
         user.has_several_vhosts |= user
             .peaks
             .sightings()
             .next()
             .is_some_and(|known| known.note.vhost() != note.vhost());
         user.peaks.add(&Sighting::of(note));
+
         if !is_shared {
             if has_waited {
                 user.pace.skip(own.messages());

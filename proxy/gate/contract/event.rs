@@ -35,7 +35,7 @@ pub enum GateEvent {
 pub struct LoginReport {
     /// Whether it was accepted.
     pub outcome: LoginOutcome,
-    /// Whether the client uses MQTT without a user name, and the broker sees no certificate of it. RabbitMQ logs it in
+    /// Whether the client uses MQTT without a user name, and presents no certificate to the broker. RabbitMQ logs it in
     /// as `guest`.
     pub is_nameless: bool,
     /// Whether the broker has called itself RabbitMQ. It can do so only in AMQP.

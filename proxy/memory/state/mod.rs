@@ -27,7 +27,7 @@ pub(crate) struct Memory {
     width_budget: Budget,
     /// The number of connected clients.
     clients: Arc<AtomicUsize>,
-    /// What the sizing rule allows for each of them.
+    /// What the sizing rule allows for each client.
     sender_cost: AtomicUsize,
     /// `--buffer-memory`; none if the budget follows the limit.
     chosen_budget: Option<usize>,
@@ -312,6 +312,7 @@ impl Memory {
         if level.max(Pressure::at(before.0, before.1)) < Pressure::Resting {
             return;
         }
+
         let rested = limited.shortage().update(level, used, limit, now);
         // If resting does not help, stalled connections would slow all others down for as long as they stay.
         let target = if rested < MAX_RESTING {

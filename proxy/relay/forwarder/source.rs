@@ -293,6 +293,7 @@ impl Source {
         if let Some(reason) = self.end {
             return Poll::Ready(Arrival::End(reason));
         }
+
         let shared = memory.shared();
         // One write for all frames that have arrived costs much less than one for each.
         if sink.held() > 0
@@ -303,18 +304,21 @@ impl Source {
             return Poll::Ready(arrival);
         }
         ready!(sink.poll_flush(cx, receiver.as_deref_mut()));
+
         // Most calls return here, without a buffer.
         if socket.poll_input(cx).is_pending() {
             // At the end of a time slice, the task runs again once, and the socket knows nothing of it.
             self.expects_wake_up = coop::has_budget_remaining();
             return Poll::Pending;
         }
+
         if let Some(receiver) = receiver.as_deref_mut() {
             self.sizing(socket, receiver).adjust_width(shared);
             if !receiver.is_plain() {
                 receiver.divide_writes(self.sizes.record_len());
             }
         }
+
         if self.sizes.left() == 0 {
             ready!(self.poll_next_batch(
                 cx,
@@ -335,10 +339,12 @@ impl Source {
         if !memory.may_read(frees_memory) {
             return Poll::Pending;
         }
+
         if let Some(arrival) = self.poll_bypass(cx, need, socket, sink, receiver.as_deref(), shared)
         {
             return arrival;
         }
+
         let wanted = match need {
             Need::Forward(left) if self.read_mode.peeks > 0 => at_most(left),
             _ if self.read_mode.peeks > 0 || self.read_mode.drops && socket.is_plain() => {
@@ -347,6 +353,7 @@ impl Source {
             _ => LARGE,
         };
         let most = wanted.min(self.sizes.left());
+
         let read = if self.claim(socket).is_some() && shared.lacks_permits() {
             self.poll_read_slices(cx, socket, receiver.as_deref(), most, shared.permits())
         } else {

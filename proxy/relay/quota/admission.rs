@@ -238,6 +238,7 @@ impl Admission {
 
         // A client whose new connection replaces its old one needs only one place for both.
         let holder = self.usage.holder(&names);
+
         let mut places = Vec::new();
         let mut exceeded = None;
         for (quota, owner) in limits {

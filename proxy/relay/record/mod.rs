@@ -222,7 +222,7 @@ impl ConnectionRecord {
                 self.details.is_accepted |= !matches!(login.outcome, LoginOutcome::Refused(_))
                     && info
                         .closed_by
-                        .is_none_or(|closer| closer.side == Side::Client);
+                        .is_none_or(|close| close.side == Side::Client);
 
                 let fields = self.details.fields(Some(gate));
                 if let Some(limits) = gate.limits().filter(|_| fields.is_accepted) {
@@ -264,11 +264,13 @@ impl ConnectionRecord {
                 self.broker.record_limit(shown, limits, services, fields);
             }
         }
+
         // Taking the lists also frees them, so that an idle connection keeps no memory.
         let lists = [&mut self.unlogged, &mut self.faults].map(std::mem::take);
         for message in lists.into_iter().flatten() {
             message.log(gate, &self.protocol, services, fields);
         }
+
         for event in events {
             if let GateEvent::Notice(notice) = event {
                 telemetry::report_notice(

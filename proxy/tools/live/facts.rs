@@ -163,6 +163,7 @@ impl Facts {
 
         let quotas = || policy.quotas().into_iter().flat_map(|it| it.usage());
         let events = self.services.metrics.throttled_by_rule();
+
         let mut rules = Vec::new();
         for is_exceeded in [true, false] {
             let has_excess =
@@ -178,6 +179,7 @@ impl Facts {
                 (throttled.is_empty() != is_exceeded)
                     .then(|| quota_rule(quota, has_applied, throttled))
             });
+
             let room = MAX_RULES - rules.len();
             rules.extend(sizes.map(size_rule).chain(quotas).take(room));
         }

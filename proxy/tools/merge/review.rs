@@ -76,8 +76,8 @@ fn with_examples(
 ) -> Option<String> {
     let example = |syntax| {
         let mut all = differences.iter();
-        let found = all
-            .find(|change| (change.rule, change.effect, change.syntax) == (rule, effect, syntax))?;
+        let found =
+            all.find(|other| (other.rule, other.effect, other.syntax) == (rule, effect, syntax))?;
         // A rule can spell a line break as `%0A`, which must not end the comment.
         let message = found.message.replace(char::is_control, "\u{FFFD}");
         Some(format!("{} for {message}", limit_text(found.size)))

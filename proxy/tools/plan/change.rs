@@ -67,6 +67,7 @@ impl Change {
                     .split_once('=')
                     .is_some_and(|(flag, _)| SEND_LIMITS.contains(&flag))
         };
+
         let (mut line, _) = cli::read(
             flags
                 .iter()
@@ -74,6 +75,7 @@ impl Change {
                 .map(Into::into),
         );
         line.flags.limits_file = Some(new.path.to_owned());
+
         // The names in the notes have no signatures either.
         let text = new.text.clone().map(|text| {
             String::from_iter(text.split_inclusive('\n').map(without_signatures)).into()

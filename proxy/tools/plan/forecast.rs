@@ -237,6 +237,7 @@ impl<'a> Forecast<'a> {
 
                 let mut rules = new_rules(group, direction);
                 rules.retain(|it| !matched.contains(&it.limit().rule));
+
                 for observed in observed {
                     let hidden = HiddenMessages::new(observed, direction, change);
                     hidden.doubt(

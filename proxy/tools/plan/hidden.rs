@@ -213,7 +213,7 @@ impl<'a> HiddenMessages<'a> {
         let in_class = matching(&mut self.classes().map(|class| self.messages_of(class)));
         let of_client = match self.all_clients() {
             Some(clients) if in_class.contains(&true) => {
-                matching(&mut clients.flat_map(|class| self.anything_of(&class.largest.note)))
+                matching(&mut clients.flat_map(|peak| self.anything_of(&peak.largest.note)))
             }
             _ => in_class.clone(),
         };

@@ -165,6 +165,7 @@ fn rows(forecast: &Forecast<'_>, title: &str, rows: &[Row<'_>]) -> Vec<String> {
                 rows.iter()
                     .map(|(_, row)| (row.vhost, row.user, row.client, row.peer)),
             );
+
             let more = rows.len() - MAX_EXAMPLES;
             let clients = counted(clients.len(), "client");
             counts.push(format!(
@@ -198,6 +199,7 @@ fn rows(forecast: &Forecast<'_>, title: &str, rows: &[Row<'_>]) -> Vec<String> {
         "Ago",
     ]
     .map(Heading::text);
+
     let vhosts = shown
         .values()
         .take_while(|_| forecast.has_vhosts)

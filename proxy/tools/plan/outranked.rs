@@ -47,6 +47,7 @@ pub(super) fn find<'a>(
             .iter()
             .copied()
             .filter(|rule| *rule.limit() != winner);
+
         // RabbitMQ reads the MQTT user `shop:billing` as `billing` in `shop`.
         let own = note.identity();
         for who in [own].into_iter().chain(split_user(&own, note.syntax)) {
@@ -59,6 +60,7 @@ pub(super) fn find<'a>(
                 hidden,
                 ..noted(note)
             };
+
             for (rule, reach) in losers
                 .clone()
                 .zip(comparison.reach(losers.clone(), &message))

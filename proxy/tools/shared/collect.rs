@@ -265,6 +265,7 @@ impl Reporter<'_> {
             .filter(|&size| size > 0)
             .unwrap_or(u64::MAX);
         let over_default = *self.observed.over_default.of(direction);
+
         let refusals = |limit: u64, span: fn(BySpan<Sums>) -> Sums, covered: Duration| {
             let of = |client: &ClientSums| span(client.latest(direction).into());
             let rest = exempt
@@ -279,6 +280,7 @@ impl Reporter<'_> {
                 let listed = affected.iter().map(|client| of(client).above(known)).sum();
                 rest.above(limit) - rest.above(known) + span(over_default).above(known).max(listed)
             };
+
             OtherRefusals {
                 messages,
                 clients: most_refused(

@@ -33,6 +33,7 @@ pub(super) fn link_rows(full: &mut FullReport) {
             part.refusals = in_vhost(&row.refusals, part.vhosts.first());
         }
     }
+
     let clients = full.report.clients.iter().map(|it| &it.client);
     let clients: HashMap<_, _> = clients
         .map(|names| ((&names.name, names.user.is_none()), names))
@@ -46,6 +47,7 @@ pub(super) fn link_rows(full: &mut FullReport) {
             row.user = names.user.clone();
             row.client = names.client.clone();
         }
+
         row.refusals = indexes(oversized, |entry| has_part_in(row, &entry.message));
         row.problems = indexes(problems, |problem| match &problem.client {
             Some(name) => Some(name) == row.user.as_ref().or(row.client.as_ref()),
@@ -55,6 +57,7 @@ pub(super) fn link_rows(full: &mut FullReport) {
                 .is_some_and(|peer| row.name.parse() == Ok(peer)),
         });
     }
+
     for row in full.by_address.iter_mut().filter(|it| it.over_limit > 0) {
         row.refusals = indexes(oversized, |entry| {
             let address = &entry.message.address;

@@ -43,9 +43,11 @@ pub(crate) fn with_marks(mut full: FullReport) -> FullReport {
         rule.mark = mark(rule);
         rule.applied = applied(rule).to_owned();
     }
+
     for group in full.by_user.iter_mut().chain(&mut full.by_client) {
         mark_group(group);
     }
+
     for address in &mut full.by_address {
         address.limit_percent = percent(address.largest, address.limit);
         for part in &mut address.by_vhost {

@@ -121,6 +121,7 @@ impl Rows<'_> {
 
         let rows = by_address.iter().filter_map(|(address, classes)| {
             let mut row = self.address(address, classes)?;
+
             let mut by_vhost = BTreeMap::<_, Vec<_>>::new();
             for &class in classes {
                 by_vhost
@@ -137,6 +138,7 @@ impl Rows<'_> {
             }
             Some(row)
         });
+
         let mut rows = Vec::from_iter(rows);
         rows.sort_by_key(|row| Reverse(row.largest));
         rows
@@ -167,12 +169,14 @@ impl Rows<'_> {
             hour: lacks(|counts| counts.hour),
             day: lacks(|counts| counts.day),
         };
+
         let from = |clients: &[&ClientRow]| match clients {
             [] => String::new(),
             all if lacks_clients.day => format!("at least {}", counted(all.len(), "client")),
             [one] => one.sums.peer.to_string(),
             all => counted(all.len(), "client"),
         };
+
         let mut row = GroupReport {
             from: from(clients),
             ..self.group(name, usage, clients)?
@@ -184,6 +188,7 @@ impl Rows<'_> {
         {
             return Some(row);
         }
+
         for vhost in vhosts {
             let own = Vec::from_iter(
                 clients
@@ -191,6 +196,7 @@ impl Rows<'_> {
                     .copied()
                     .filter(|client| client.sums.client.vhost == *vhost),
             );
+
             let mut part = Usage::of_clients(&own);
             part.recent.is_partial = lacks_clients;
             for sighting in usage
@@ -200,6 +206,7 @@ impl Rows<'_> {
             {
                 part.peaks.add(sighting);
             }
+
             row.by_vhost.push(GroupReport {
                 from: from(&own),
                 ..self.group(name, &part, &own)?

@@ -240,6 +240,7 @@ impl Indexer<'_> {
             .by_user
             .iter()
             .flat_map(|row| parts(row, &row.by_vhost));
+
         let clients = Vec::from_iter(self.clients.values().flatten().map(|(row, _)| *row));
         for row in users.chain(clients) {
             let found_by = self.add([names(row)]);
@@ -250,6 +251,7 @@ impl Indexer<'_> {
                     .extend(&found_by);
             }
         }
+
         for row in full
             .by_address
             .iter()
@@ -263,6 +265,7 @@ impl Indexer<'_> {
                 .or_default()
                 .extend(self.add([own.collect()]));
         }
+
         for entry in &full.oversized {
             limited
                 .entry(&entry.message.rule)

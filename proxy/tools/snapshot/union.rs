@@ -47,6 +47,7 @@ pub(super) fn unite(
     keep_latest(&mut files);
     restarts::drop_repeated_samples(&mut files);
     let sources = sources(&files);
+
     let newest = files.first().expect("at least one snapshot");
     let limits = &newest.snapshot.limits;
     let settings =
@@ -56,6 +57,7 @@ pub(super) fn unite(
                 newest.name
             )
         })?;
+
     let are_same = Vec::from_iter(files.iter().map(|it| are_same(&it.snapshot.limits, limits)));
     let mut warnings = warnings(limits, &sources, &are_same);
     if since.is_some() && files.iter().any(|it| it.snapshot.deliveries.is_none()) {
@@ -77,6 +79,7 @@ pub(super) fn unite(
                 };
                 let mut observed = loader.load(file.snapshot);
                 observed.keep_since(since);
+
                 if !nodes.insert(&source.node) {
                     // The clients of an earlier process of a node have gone, or are counted by its successor.
                     observed.connections = 0;
@@ -84,6 +87,7 @@ pub(super) fn unite(
                     observed.is_dry_run = false;
                     return observed;
                 }
+
                 let problem = |kind, text| ProblemReport {
                     age_seconds: source.age_seconds,
                     node: Some(source.node.clone()),
@@ -140,6 +144,7 @@ pub(super) fn apart(mut files: Vec<SnapshotFile>) -> Vec<Process> {
                     .entry(source.node.clone())
                     .or_insert_with(|| own.clone())
                     .clone();
+
                 let loader = Loader {
                     node: &source.node,
                     age: Duration::from_secs(source.age_seconds),
@@ -270,6 +275,7 @@ fn add_up(parts: Vec<Observed>) -> Observed {
     all.oversized.sort_by_key(|it| Reverse(it.message.at));
     all.problems
         .sort_by_key(|it| (it.peer.is_some(), it.age_seconds));
+
     all.largest.sort_by_key(|it| Reverse(it.size));
     all.largest = joined(
         all.largest,
@@ -283,6 +289,7 @@ fn add_up(parts: Vec<Observed>) -> Observed {
         |_, _| (),
     );
     all.largest.truncate(traffic::MOST_MESSAGES);
+
     all.rules.sort_by_key(|rule| {
         rule.refused.messages + rule.would_refuse.messages == 0 && rule.throttled.is_empty()
     });

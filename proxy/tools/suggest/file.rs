@@ -117,6 +117,7 @@ pub(crate) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested 
     }
     end.extend(problem_remarks(watched.problems));
     end.extend(warnings.iter().cloned());
+
     // The head of the file names the time already.
     if let Some(tightening) = tightening(&revision) {
         warnings.extend(

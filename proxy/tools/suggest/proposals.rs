@@ -76,6 +76,7 @@ pub(super) fn proposals<'a>(revision: &Revision<'a>) -> Vec<Proposal<'a>> {
             changes.entry(key).or_insert(observation.class);
         }
     }
+
     let proposal = |(key, class): (Key, &'a SizeClass)| {
         let message = &class.largest;
         let (change, size) = match key {
@@ -102,6 +103,7 @@ pub(super) fn proposals<'a>(revision: &Revision<'a>) -> Vec<Proposal<'a>> {
                 )
             }
         };
+
         Some(Proposal {
             change,
             size: class
@@ -111,6 +113,7 @@ pub(super) fn proposals<'a>(revision: &Revision<'a>) -> Vec<Proposal<'a>> {
             class,
         })
     };
+
     let mut proposals = Vec::from_iter(changes.into_iter().filter_map(proposal));
     proposals.sort_by_key(|it| std::cmp::Reverse(it.class.largest.size));
     proposals

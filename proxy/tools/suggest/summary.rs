@@ -52,11 +52,13 @@ pub(super) fn summary(
     let more = wider.len().saturating_sub(MAX_LISTED);
     lines.extend(wider.into_iter().take(MAX_LISTED).map(|(_, line)| line));
     lines.extend((more > 0).then(|| format!("  and {more} more")));
+
     let lowered = lowered(revision);
     if !lowered.is_empty() {
         lines.push(format!("{} lowered:", counted(lowered.len(), "limit")));
     }
     lines.extend(lowered);
+
     lines.extend((proposals > 0).then(|| {
         format!(
             "{} in comments, for you to decide on.",

@@ -26,10 +26,12 @@ pub(crate) fn everything(full: &FullReport, filter: &str) -> Vec<String> {
         (oversized, problems) if problems.rows.is_empty() => vec![problems, oversized],
         (oversized, problems) => vec![oversized, problems],
     };
+
     let mut slots = timeline::slots(scope);
     slots
         .rows
         .retain(|it| it.cell(MESSAGE_RATE) != "0" || it.cell(OVER) != "0");
+
     let others = [
         (traffic::users(scope), ALL),
         (traffic::addresses(scope), ALL),

@@ -53,7 +53,7 @@ impl AnonymousLogins {
         // As in `exposure`, the ports of one user count as those of one broker.
         let of_rabbitmq = Vec::from_iter(locate(&self.rabbitmq).iter().flat_map(ports_of));
         let is_beside_rabbitmq =
-            |port: &&OpenPort| of_rabbitmq.iter().any(|socket| socket.owner == port.owner);
+            |port: &&OpenPort| of_rabbitmq.iter().any(|other| other.owner == port.owner);
 
         let check = |(broker, peer): (&LocatedBroker<'_>, &IpAddr)| {
             let name = broker.name;
@@ -61,6 +61,7 @@ impl AnonymousLogins {
             let mut sockets = ports.iter().filter_map(|port| inodes.get(port).copied());
             let text =
                 format!("{name} has accepted a remote MQTT client without a user name from {peer}");
+
             if !ports.is_empty() && sockets.clone().all(is_held_by_mosquitto) {
                 Topic::Logins.ok(format!("{text}, which has no special rights in mosquitto"))
             } else if ports.iter().any(is_beside_rabbitmq) || sockets.any(is_held_by_rabbitmq) {

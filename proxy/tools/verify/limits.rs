@@ -54,6 +54,7 @@ fn general_exemption(policy: &Arc<Policy>, classes: &[SizeClass]) -> Option<Arc<
                 user: has_user.then_some(name),
                 client: has_id.then_some(name),
             };
+
             let limits = policy.identify(&who, syntax);
             let limit = limits.limit(Direction::ToBroker, address.as_bytes());
             if limit.size.0 > 0 || limit == default_limit(policy, Direction::ToBroker) {

@@ -107,6 +107,7 @@ impl Connection {
             self.has_skipped_job = true;
             return self.content_is_due(from, channel, Fate::Dropped(Box::default()), len);
         }
+
         let behind = input.get(len..).unwrap_or_default();
         let (next, content) = match look_ahead(channel, behind) {
             Ok(Some(found)) => found,
@@ -115,6 +116,7 @@ impl Connection {
             }
             _ => return self.hold(from, channel, input, len),
         };
+
         let incoming = IncomingContent {
             from,
             channel,
@@ -125,6 +127,7 @@ impl Connection {
             bytes: behind,
             before: len,
         };
+
         match self.judge(&incoming, recorder) {
             // A method only waits for a content header within `--max-control-size`.
             Err(Halt::NeedMore(bytes)) if bytes > self.guard.max_control_size() => {
@@ -216,9 +219,11 @@ impl Connection {
                 bytes: input,
                 before: 0,
             };
+
             let fate = self.judge(&incoming, recorder)?;
             let passes = self.set_fate(from, channel, fate);
             self.weigh(channel)?;
+
             // The kept method has to reach the receiver first. The header is read again after that.
             if passes && !has_passed {
                 self.sides.of_mut(from.other()).stream.release(&frame);

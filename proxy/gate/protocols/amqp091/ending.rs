@@ -200,6 +200,7 @@ impl Connection {
                 self.version,
                 &mut frame,
             );
+
             let ends_worker =
                 ending.reason == Reason::Drain && self.job_supply == JobSupply::Withheld;
             if ends_worker && self.stop_all_consumers() {

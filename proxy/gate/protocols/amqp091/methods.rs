@@ -72,6 +72,7 @@ impl Connection {
         if from == Side::Client && !is_settling && !matches!(method, M::BasicGet(_)) {
             state.consumers.request();
         }
+
         if from == Side::Client {
             // Any other tag, such as 0 for all jobs, could cover skipped jobs, which the client has never seen.
             if is_settling && self.skips_jobs && !state.names_open_job(method) {

@@ -160,6 +160,7 @@ impl Connection {
             remedy,
             ..Hints::default()
         };
+
         if let (Side::Client, Action::Reject, Some(state)) =
             (incoming.from, action, self.channels.get(incoming.channel))
         {

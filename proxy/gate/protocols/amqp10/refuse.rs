@@ -48,6 +48,21 @@ pub(super) enum OwnOutcome {
     Undeliverable,
 }
 
+impl OwnOutcome {
+    /// The field `state` of a disposition.
+    fn encode(&self, txn_id: Option<&[u8]>) -> Vec<u8> {
+        let mut state = Vec::new();
+        match self {
+            Self::Accepted => encode::state(&mut state, &Outcome::Accepted, txn_id),
+            Self::Rejected(cause) => {
+                encode::state(&mut state, &Outcome::Rejected(cause.error()), txn_id)
+            }
+            Self::Undeliverable => undeliverable_state(&mut state, txn_id),
+        }
+        state
+    }
+}
+
 impl OwnFrame {
     /// Appends the encoded frame.
     pub(super) fn write(&self, channel: Channel, out: &mut Vec<u8>) {
@@ -58,20 +73,13 @@ impl OwnFrame {
                 txn_id,
                 outcome,
             } => {
-                let mut state = Vec::new();
-                let txn_id = txn_id.as_deref();
-                match outcome {
-                    OwnOutcome::Accepted => encode::state(&mut state, &Outcome::Accepted, txn_id),
-                    OwnOutcome::Rejected(cause) => {
-                        encode::state(&mut state, &Outcome::Rejected(cause.error()), txn_id)
-                    }
-                    OwnOutcome::Undeliverable => undeliverable_state(&mut state, txn_id),
-                }
-
-                let mut one = of_run(Role::Receiver, (*id, *id));
-                one.settled = *settled;
-                one.state = Some(&state[..]);
-                encode::disposition(out, channel, &one);
+                let state = outcome.encode(txn_id.as_deref());
+                let disposition = Disposition {
+                    settled: *settled,
+                    state: Some(&state),
+                    ..of_run(Role::Receiver, (*id, *id))
+                };
+                encode::disposition(out, channel, &disposition);
             }
             Self::Settled(run) => encode::disposition(out, channel, &of_run(Role::Sender, *run)),
             Self::End(cause) => {

@@ -74,6 +74,7 @@ impl Connection {
             // The Will has the size of the PUBLISH that the broker makes from it.
             let len = will.remaining_length;
             let size = counts.of(packet_len(len), len, will.payload_len);
+
             let verdict = limits.judge(Direction::ToBroker, topic, size);
             let excess = Excess::of(verdict, size);
             if let Some(excess) = &excess {
@@ -84,6 +85,7 @@ impl Connection {
                 let find = || (topic, limits.limit(Direction::ToBroker, topic));
                 recorder.allowed(limits, Direction::ToBroker, size, find);
             }
+
             if let Some(excess) = excess.filter(Excess::is_denied) {
                 return Err(self.too_large(Side::Client, excess.text()));
             }
@@ -143,6 +145,7 @@ impl Connection {
             let own = maximum_packet_size(header, whole);
             self.guard
                 .report_limit(BrokerLimit::new(LimitSign::Advertised, own.map(u64::from)));
+
             let lowers = |ceiling: &u32| own.is_none_or(|own| own > *ceiling);
             let takes = |bytes: &Vec<u8>| {
                 let client = self.client.as_ref();

@@ -109,6 +109,7 @@ impl<'a> Measured<'a> {
                 publish.payload_len,
             ),
         };
+
         let judged = match from {
             Side::Client => size,
             Side::Broker => {

@@ -174,7 +174,7 @@ impl Answers {
                     (Pubrec, id, QUOTA_EXCEEDED, Some(text))
                 }
                 Answer::Pubcomp { id } => {
-                    let text = waiting.release(id).map(|refusal| refusal.text());
+                    let text = waiting.release(id).map(|excess| excess.text());
                     (Pubcomp, id, PACKET_IDENTIFIER_NOT_FOUND, text)
                 }
             };

@@ -117,6 +117,7 @@ pub(super) fn attention(full: &FullReport) -> Vec<Attention> {
         list.extend(of_senders);
         list.extend(of_unlisted_senders(full, direction));
     }
+
     list.extend(other_marked_rules(full, &list));
 
     list.sort_by_key(|entry| {
@@ -263,6 +264,7 @@ fn over_limit(
             by_kind.entry(kind).or_default().push(at);
         }
     }
+
     // The list drops entries, and others count on for months. The row is exact, but a snapshot does not tell the two kinds apart.
     let has_one_kind = by_kind.len() == 1;
     let exact = |kind| {
@@ -282,11 +284,13 @@ fn over_limit(
             limit: largest.limit,
             rule: largest.rule.clone(),
         };
+
         let listed = messages
             .clone()
             .map(|it| it.messages)
             .fold(0, u64::saturating_add);
         let several_clients = linked(&full.oversized, &refusals).any(|entry| entry.several_clients);
+
         Some(Attention {
             several_clients,
             age_seconds: messages.map(|it| it.age_seconds).min(),

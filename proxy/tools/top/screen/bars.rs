@@ -19,6 +19,7 @@ pub(super) fn state(full: &FullReport, width: u16) -> Line<'static> {
     if !full.sources.is_empty() {
         return headline(full).bold().into();
     }
+
     let report = &full.report;
     if let Some(block) = blocked(full) {
         // The reason comes before all that a narrow screen may cut.

@@ -81,6 +81,7 @@ impl Cursor {
                 grid.first = self.first;
                 grid.selected = Some(at - self.first);
             }
+
             before += rows;
             grids.push(grid);
         }

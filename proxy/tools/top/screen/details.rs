@@ -108,6 +108,7 @@ impl Details<'_> {
         self.sheet
             .field("Client id", group.client.as_deref().unwrap_or_default());
         self.sheet.field("Vhost", &joined(&group.vhosts));
+
         let connections = group
             .connections
             .map(|open| counted(open as usize, "connection"));
@@ -124,6 +125,7 @@ impl Details<'_> {
             .chain(&logins);
         self.sheet
             .field(FROM.name, &joined(origin.filter(|text| !text.is_empty())));
+
         if group.is_lower_bound.day {
             self.sheet.field(
                 "Incomplete",

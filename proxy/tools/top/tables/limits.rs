@@ -90,6 +90,7 @@ pub(crate) fn largest<'a>(scope: &Scope<'a>) -> Listing<'a> {
         .filter
         .rows(&scope.full.report.largest, &scope.full.search.largest)
         .into_iter();
+
     let rows = kept.map(|entry| {
         let cells = [
             (CLIENT, scope.name(&entry.client)),
@@ -102,6 +103,7 @@ pub(crate) fn largest<'a>(scope: &Scope<'a>) -> Listing<'a> {
             (AGO, age(entry.age_seconds)),
         ];
         let cells = cells.into_iter().chain(scope.vhosts(&entry.client.vhost));
+
         let sender = entry.client.user.as_ref().unwrap_or(&entry.client.name);
         Row::new(
             (sender, &entry.client.vhost, &entry.address, &entry.rule),

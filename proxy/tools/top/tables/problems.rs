@@ -29,13 +29,13 @@ pub(crate) fn attention<'a>(scope: &Scope<'a>) -> Listing<'a> {
             Severity::Alarm => Tone::Alarm,
             Severity::Warning => Tone::Warning,
         };
-        let lasting = if entry.kind == Concern::Problem {
+        let stable_key = if entry.kind == Concern::Problem {
             &entry.summary
         } else {
             &entry.name
         };
         Row::new(
-            (entry.kind, lasting),
+            (entry.kind, stable_key),
             Subject::Attention(entry),
             tone,
             cells,
@@ -47,6 +47,7 @@ pub(crate) fn attention<'a>(scope: &Scope<'a>) -> Listing<'a> {
         0 => "NEEDS ATTENTION".to_owned(),
         hidden => format!("NEEDS ATTENTION, {hidden} hidden by the filter"),
     };
+
     Listing {
         title,
         shown: vec![(WHO, 0), (WHAT, 1), (AGO, 2), (DETAIL, 3)],
@@ -64,6 +65,7 @@ pub(crate) fn problems<'a>(scope: &Scope<'a>) -> Listing<'a> {
         true => "messages over their limit",
         false => "messages refused",
     });
+
     let mut kinds = Vec::new();
     for kind in kept.clone().map(|problem| &*problem.kind).chain(oversized) {
         if !kinds.contains(&kind) {
@@ -91,6 +93,7 @@ pub(crate) fn problems<'a>(scope: &Scope<'a>) -> Listing<'a> {
         let cells = cells
             .into_iter()
             .chain(problem.node.clone().map(|node| (NODE, node)));
+
         Row::new(
             (&problem.kind, client.first(), &problem.text),
             Subject::Cells,
@@ -127,14 +130,14 @@ pub(crate) fn oversized<'a>(scope: &Scope<'a>) -> Listing<'a> {
         let client = &entry.message.client;
         let name = scope.name(client) + if entry.several_clients { SEVERAL } else { "" };
         // The IP address is also the name of a client that has no other.
-        let with_address = match client.peer.to_string() {
-            address if address == client.name => address,
-            address => format!("{name} {address}"),
+        let with_ip = match client.peer.to_string() {
+            ip if ip == client.name => ip,
+            ip => format!("{name} {ip}"),
         };
 
         let cells = [
             (WHO, name),
-            (CLIENT, with_address),
+            (CLIENT, with_ip),
             (FROM, client.peer.to_string()),
             (ADDRESS, message.address.clone()),
             (DIRECTION, message.direction.clone()),

@@ -21,10 +21,12 @@ pub(crate) fn slots<'a>(scope: &Scope<'a>) -> Listing<'a> {
             ..Listing::default()
         };
     };
+
     let slots = query.span.of(timeline);
     let has_unknown = slots
         .iter()
         .any(|slot| slot.way(query.direction).1.unattributed.messages > 0);
+
     let rows = slots.iter().rev().filter_map(|slot| {
         let (total, lists) = slot.way(query.direction);
         let [users, clients] = scope.filter.busy(lists);
@@ -44,6 +46,7 @@ pub(crate) fn slots<'a>(scope: &Scope<'a>) -> Listing<'a> {
                 leader(lists, &users, &clients, Measure::Messages).unwrap_or_default(),
             ),
         ];
+
         let unknown = has_unknown.then(|| {
             (
                 UNATTRIBUTED,
@@ -60,6 +63,7 @@ pub(crate) fn slots<'a>(scope: &Scope<'a>) -> Listing<'a> {
         let is_kept = scope.filter.is_empty() || !users.is_empty() || !clients.is_empty();
         is_kept.then(|| Row::new(began, Subject::Slot(slot), Tone::of(total.refused), cells))
     });
+
     let [bytes, messages] = query.measure().pick([1, 2], [2, 1]);
     let names = if scope.filter.is_empty() {
         ""

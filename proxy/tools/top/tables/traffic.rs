@@ -29,6 +29,7 @@ fn groups<'a>(scope: &Scope<'a>, heading: Heading, groups: &[&'a GroupReport]) -
     };
     let mut rows = Vec::from_iter(groups.iter().map(|row| group(scope, heading, row, sort)));
     rows.sort_by_key(|(order, _)| Reverse(*order));
+
     let (volume, opposite) = match query.direction {
         Direction::ToBroker => (SENT, RECEIVED),
         Direction::ToClient => (RECEIVED, SENT),
@@ -48,11 +49,13 @@ fn groups<'a>(scope: &Scope<'a>, heading: Heading, groups: &[&'a GroupReport]) -
         Sort::Largest => (LARGEST, "largest message".to_owned()),
         Sort::Share => (SHARE, format!("share of the limit for messages {verb}")),
     };
+
     let sums = if matches!(sort, Sort::Now(_) | Sort::Logins | Sort::Connections) {
         "; sums:"
     } else {
         ","
     };
+
     let mut printed = vec![
         LARGEST, LIMIT, OVER, MESSAGES, PER_SECOND, SENT, RECEIVED, VHOST, heading, FROM,
     ];
@@ -130,8 +133,11 @@ fn group<'a>(
     let messages = sent.messages + received.messages;
     let over_limit = sent.refused + received.refused;
     let per_second = way.peak_messages_per_second.map(|peaks| *span.of(&peaks));
-    let is_earlier = way.largest_is_earlier.is_some_and(|spans| *span.of(&spans));
+    let is_earlier = way
+        .largest_is_earlier
+        .is_some_and(|by_span| *span.of(&by_span));
     let percent = way.limit_percent.filter(|_| !is_earlier);
+
     let order = match sort {
         Sort::Now(measure) => {
             let rate = way.now.map_or(0.0, |now| {
@@ -148,6 +154,7 @@ fn group<'a>(
         Sort::Largest => way.largest,
         Sort::Share => percent.unwrap_or(0),
     };
+
     let name = if group.is_anonymous {
         scope.anonymous(&group.name)
     } else {
@@ -182,6 +189,7 @@ fn group<'a>(
         (SENT, marked(bytes(sent.bytes))),
         (RECEIVED, marked(bytes(received.bytes))),
     ];
+
     let rates = way.now.into_iter().flat_map(|now| {
         [
             (NOW, byte_rate(now.bytes_per_second)),
@@ -192,6 +200,7 @@ fn group<'a>(
         .into_iter()
         .chain(rates)
         .chain(scope.vhosts(&group.vhosts));
+
     let tone = match over_limit {
         0 if way.standing.is_some() && !is_earlier => Tone::Warning,
         _ => Tone::of(over_limit),

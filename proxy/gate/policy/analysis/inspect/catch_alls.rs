@@ -68,6 +68,7 @@ pub(super) fn hints<'a, R: AnyRule, V>(
             }
         }
     }
+
     let [ipv4, ipv6] = [IpNet::V4(Ipv4Net::default()), IpNet::V6(Ipv6Net::default())];
     let also_in_ipv6: HashSet<_> = outranked(Assumed::Network(ipv6), "peer")
         .map(|(id, ..)| id)

@@ -213,6 +213,7 @@ impl<V> Search<'_, V> {
             Assumed::ClientId => client = Some(UNNAMED.to_owned()),
             Assumed::UserName => any_user = Some(UNNAMED),
         }
+
         for selector in rule.selectors() {
             match selector {
                 Selector::Peer(it) => network = Some(*it),
@@ -247,6 +248,7 @@ impl<V> Search<'_, V> {
                     user: user.as_deref().or(any_user),
                     client: client.as_deref(),
                 };
+
                 for (syntax, address) in addresses(pattern, self.syntaxes, depth) {
                     let mut peer = network.map(|network| network.broadcast());
                     // A winner for a part of the network says nothing about the rest, so the search goes on below it.

@@ -117,7 +117,7 @@ fn compare(
 
             let rule = merged.rule_id(address);
             let united = rule.and_then(|id| union.get(id.index()));
-            if united.is_some_and(|limit| is_own_name(limit, &lists, address)) {
+            if united.is_some_and(|rule| is_own_name(rule, &lists, address)) {
                 continue;
             }
             if known.insert((rule, effect, syntax)) {

@@ -38,7 +38,9 @@ impl Address {
     pub(super) fn new(pattern: &AddressPattern) -> Self {
         let mut spellings = Vec::new();
         let mut keys = Vec::new();
-        let readings = pattern.readings(AddressSyntax::Name).map(|(path, _)| path);
+        let readings = pattern
+            .readings(AddressSyntax::Name)
+            .map(|(reading, _)| reading);
         for reading in readings.chain(further_keys(pattern)) {
             for text in [reading.with_hash().into_owned(), reading.canonical()] {
                 let text = text.rsplit("://").next().unwrap_or_default();
@@ -112,9 +114,10 @@ impl Address {
         for (own, theirs) in pairs(&self.paths, &other.paths) {
             found.extend(own.shared(theirs)?);
         }
+
         for (own, theirs) in [(self, other), (other, self)] {
-            let routed = pairs(own.routed.as_slice(), &theirs.paths);
-            for (routed, path) in routed.filter(|(_, path)| own.is_routed_by(path)) {
+            let routed_pairs = pairs(own.routed.as_slice(), &theirs.paths);
+            for (routed, path) in routed_pairs.filter(|(_, path)| own.is_routed_by(path)) {
                 // The key of a topic has dots instead of slashes.
                 let is_topic = |path: &Path| path.text.matches('/').count() == 1;
                 found.extend(routed.shared(path)?.into_iter().filter(is_topic));

@@ -190,6 +190,7 @@ impl Connection {
                 self.negotiation.names_vhost = vhost.is_some();
                 self.guard.names_mut().set_vhost(vhost.unwrap_or(hostname));
             }
+
             self.guard.names_mut().set_client(open.container_id);
             let property = |key| body.text_property(key).map(str::as_bytes);
             self.guard

@@ -55,6 +55,7 @@ impl Link {
                     add_job(id);
                 }
             }
+
             rest = behind;
             frames += 1;
             next = whole_delivery(rest);

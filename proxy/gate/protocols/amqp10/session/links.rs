@@ -63,6 +63,7 @@ impl Session {
         if size.is_none() && mode.is_none() {
             return Ok(len);
         }
+
         let payload_len = body.payload_len();
         let ceiling = cx.frame_ceiling(from.other());
         match patched(body, payload_len, changes).filter(|head| head.len() + payload_len <= ceiling)

@@ -229,6 +229,7 @@ impl Session {
         };
         // The attach of this link may have been dropped.
         let ended = ended.or_else(|| Some((self.ended_for.as_ref()?, None, None)));
+
         let deliveries = self.deliveries.of_mut(from);
         let Some((cause, unfinished, address)) = ended else {
             deliveries.window.pass(1);
@@ -268,9 +269,11 @@ impl Session {
             }
             deliveries.number_from(id).refuse(id);
         }
+
         if let (Side::Client, Some(txn_id)) = (from, txn_id(transfer)) {
             cx.shared.transactions.add(txn_id, cause);
         }
+
         self.keep_window_open(from, cx);
         Err(Halt::drop(incoming.len()))
     }

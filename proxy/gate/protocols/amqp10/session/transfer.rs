@@ -176,6 +176,7 @@ impl Session {
         if incoming.is_last() {
             observe_control(from, size, ceiling, recorder);
         }
+
         match request {
             Request::Forward => {}
             Request::Detach(cause) => return Ok(Some(self.refuse_link(key, incoming, &cause, cx))),
@@ -210,6 +211,7 @@ impl Session {
                 at: incoming.header.body_at(),
                 what: Fault::MandatoryMissing,
             })?;
+
             let refuses = guard.refuses(incoming.from);
             // A message that cannot be refused does not wait for more frames.
             let frames = if refuses { deliveries.window.left() } else { 0 };
@@ -218,6 +220,7 @@ impl Session {
                 let address = link.address().unwrap_or_default();
                 delivery.set_answer(RefusalOutcome::of(incoming, address, guard)?);
             }
+
             if cx.shared.unsettles && !deliveries.unsettled.is_full() {
                 delivery.set_change(change(incoming, link, &delivery, guard.max_control_size())?);
             }
