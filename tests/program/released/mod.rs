@@ -2,6 +2,7 @@
 //!
 //! Each folder holds the fixtures of one commit. Add a folder for each release, and never change one.
 //! `snapshots` has one file for each version of that format, and for each release that has added fields.
+//! The state file of 0.1.10 is such a snapshot too.
 
 #[allow(dead_code, deprecated, reason = "it only has to compile")]
 mod commit_458c18b {
@@ -43,7 +44,7 @@ use crate::support::{
 };
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/program/released");
-const RELEASES: [&str; 12] = [
+const RELEASES: [&str; 13] = [
     "commit_d762efa",
     "commit_cb43c04",
     "commit_458c18b",
@@ -56,6 +57,7 @@ const RELEASES: [&str; 12] = [
     "version_0_1_7",
     "version_0_1_8",
     "version_0_1_9",
+    "version_0_1_10",
 ];
 
 /// The lines of a fixture of all releases, without comments.
@@ -163,8 +165,17 @@ fn send(
 fn released_metrics_keep_their_types_and_labels() {
     let metrics = Metrics::new(gate::protocols::PROTOCOLS, &[], &[]).unwrap();
     metrics.certificate_expiry("server", SystemTime::now());
-    // Only a running program has the metrics of its rules and its process.
-    let conversation = Conversation::start(&["--max-message-size=2000"]);
+    // Only a running program has the metrics of its rules, its certificates and its process.
+    let certificates = Certificates::new();
+    let flags = [
+        "--max-message-size=2000",
+        "--tls-cert",
+        "@server.crt",
+        "--tls-key",
+        "@server.key",
+    ];
+    let conversation = Conversation::start(&certificates.flags(&flags));
+    conversation.sidecar.nth_line("certificate in force", 1);
     let text = metrics.render() + &conversation.sidecar.get("/metrics").1;
     // The figures of the process come from /proc.
     let exists_here = |line: &String| cfg!(target_os = "linux") || !line.starts_with("process_");
@@ -188,7 +199,13 @@ fn released_metrics_keep_their_types_and_labels() {
 #[test]
 #[cfg(target_os = "linux")]
 fn the_log_and_top_keep_their_json_keys() {
-    let conversation = Conversation::start(&["--max-message-size=2000", "--debug-for=client:c"]);
+    let state = tempfile::tempdir().unwrap();
+    let conversation = Conversation::start(&[
+        "--max-message-size=2000",
+        "--debug-for=client:c",
+        "--state-dir",
+        state.path().to_str().unwrap(),
+    ]);
     let sidecar = &conversation.sidecar;
     let (mut client, mut broker) = conversation.client(Version::V5, "c");
     let permitted = sized_publish(Version::V5, 0, "t", 100);
@@ -216,7 +233,8 @@ fn the_log_and_top_keep_their_json_keys() {
     let report: Value = serde_json::from_slice(&top.stdout).unwrap();
     let keys = concat!(
         include_str!("commit_cb43c04/top-keys.txt"),
-        include_str!("version_0_1_9/top-keys.txt")
+        include_str!("version_0_1_9/top-keys.txt"),
+        include_str!("version_0_1_10/top-keys.txt")
     );
     for pointer in keys.lines() {
         assert!(report.pointer(pointer).is_some(), "{pointer}: {report}");
@@ -390,5 +408,39 @@ fn a_snapshot_of_0_1_8_keeps_its_ages_its_deliveries_and_the_broker_s_limit() {
         "# --limit address:bridge/devices=2000000",
     ] {
         assert!(suggestion.contains(part), "{suggestion}");
+    }
+}
+
+/// Its first two messages are from before a restart.
+#[test]
+#[cfg(target_os = "linux")]
+fn the_state_of_0_1_10_opens_whole_at_a_start_and_as_a_snapshot() {
+    let file = format!("{FOLDER}/version_0_1_10/state.json");
+    let folder = tempfile::tempdir().unwrap();
+    fs::copy(&file, folder.path().join("state.json")).unwrap();
+    let node = Conversation::start(&["--state-dir", folder.path().to_str().unwrap()]);
+    assert_eq!(
+        node.sidecar.nth_line("state loaded", 1)["watched_seconds"],
+        11
+    );
+
+    let listen = node.sidecar.listen().to_string();
+    for source in [&[listen.as_str()][..], &["--from", &file]] {
+        let top = program().args(["top", "--json"]).args(source).output();
+        let report: Value = serde_json::from_slice(&top.unwrap().stdout).unwrap();
+        for (user, direction, address, size) in [
+            ("reports", "sent", "reports/monthly", 5_000_025),
+            ("camera", "sent", "images/door", 9_000_021),
+            ("sensor", "sent", "sensors/hall", 20_021),
+            ("archive", "received", "sensors/hall", 20_018),
+        ] {
+            for table in ["by_user", "by_client"] {
+                let mut rows = report[table].as_array().unwrap().iter();
+                let way = &rows.find(|row| row["user"] == user).expect(user)[direction];
+                assert_eq!(way["largest"], size, "{source:?}: {way}");
+                assert_eq!(way["largest_address"], address, "{source:?}: {way}");
+            }
+        }
+        assert_eq!(report["by_address"].as_array().unwrap().len(), 3);
     }
 }
