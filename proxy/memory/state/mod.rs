@@ -202,6 +202,14 @@ impl Memory {
         }
     }
 
+    /// Whether memory is short, and this many further bytes would make connections rest.
+    pub(crate) fn is_too_short_for(&self, bytes: usize) -> bool {
+        self.under_limit().is_some_and(|limited| {
+            let afterwards = Pressure::at(self.used_of(limited) + bytes, limited.available());
+            self.pressure() > Pressure::None && afterwards >= Pressure::Resting
+        })
+    }
+
     /// The bytes that sizegate uses; 0 without a limit.
     pub(crate) fn used(&self) -> usize {
         self.under_limit().map_or(0, |it| self.used_of(it))

@@ -52,6 +52,8 @@ pub(super) enum StateError {
     Changed,
     #[error("is on a disk that does not answer")]
     Hanging,
+    #[error("has to wait, because memory is short; if this lasts, raise the memory limit")]
+    MemoryShort,
 }
 
 impl Folder {

@@ -62,6 +62,13 @@ impl Saver {
             || sizes != self.saved_sizes
             || now >= self.saved_at + MAX_PAUSE;
         if let Some(folder) = self.folder.as_mut().filter(|_| is_due) {
+            // A burst brings new sizes just when its clients need the memory. At the stop, they have all left.
+            if occasion != Occasion::Stop
+                && self.facts.services.memory.is_too_short_for(SAVE_MEMORY)
+            {
+                return Err(StateError::MemoryShort);
+            }
+
             folder.replace(self.facts.snapshot().as_bytes())?;
             self.saved_sizes = sizes;
             self.saved_at = now;
@@ -102,3 +109,5 @@ pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const MIN_PAUSE: Duration = Duration::from_secs(45);
 /// Dates and the watched time are not worth more writes to an SD card.
 const MAX_PAUSE: Duration = Duration::from_secs(60 * 60);
+/// The heap that a snapshot of full tables takes for a moment.
+const SAVE_MEMORY: usize = 5 << 20;

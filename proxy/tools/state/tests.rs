@@ -5,6 +5,7 @@ use tempfile::tempdir;
 
 use super::folder::DRAFT;
 use super::*;
+use crate::memory::tests::{TestGauge, percent};
 use crate::tools::snapshot::tests::Node;
 
 /// One start of a sizegate with a state.
@@ -79,6 +80,31 @@ fn the_beginning_of_a_shutdown_saves_a_new_size_at_once() {
     start.node.send("user", "id", "yearly", 9_000_000);
     start.step(Occasion::Drain, 1).unwrap();
     assert!(stored(folder.path()).contains("yearly"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_stop_saves_while_clients_need_the_memory() {
+    for (occasion, used, is_saved) in [
+        (Occasion::Check, 80, true),
+        (Occasion::Check, 86, false),
+        (Occasion::Drain, 86, false),
+        (Occasion::Stop, 86, true),
+    ] {
+        let folder = tempdir().unwrap();
+        let (memory, gauge) = TestGauge::memory();
+        let mut node = Node::new("");
+        Arc::make_mut(&mut node.0.services).memory = Arc::new(memory);
+        let mut saver = Saver::new(folder.path().to_owned(), node.0.clone(), Instant::now());
+        node.send("user", "id", "monthly", 5_000_000);
+
+        gauge.set_and_wait(percent(used)).await;
+        assert_eq!(saver.step(occasion, Instant::now()).is_ok(), is_saved);
+        assert_eq!(stored(folder.path()).contains("monthly"), is_saved);
+
+        gauge.set_and_wait(0).await;
+        saver.step(Occasion::Check, Instant::now()).unwrap();
+        assert!(stored(folder.path()).contains("monthly"));
+    }
 }
 
 #[test]
