@@ -6,7 +6,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 ///
 /// ```text
 /// any client:          Drain
-/// jobs are finished:   SkipFurtherJobs, Drain
+/// jobs are finished:   SkipFurtherJobs or SkipPossibleJobs, Drain
 /// jobs are returned:   WatchForWorkers, WithholdJobs, Drain, CancelIfShared, ReturnJobs
 /// ```
 pub enum ShutdownCommand<'a> {
@@ -18,6 +18,8 @@ pub enum ShutdownCommand<'a> {
     /// The client has no open job. Where the protocol allows it, a worker is sent no further job, because that would
     /// run twice. The broker takes such jobs back at the close.
     SkipFurtherJobs,
+    /// The client has no open job, and no time for another. So jobs are skipped even if it only may be a worker.
+    SkipPossibleJobs,
     /// The client is sent no further job, and the broker is asked to deliver none. The close will wait for `ReturnJobs`.
     WithholdJobs,
     /// Ends the connection between two frames. The client is sent no close, because many clients do not reconnect

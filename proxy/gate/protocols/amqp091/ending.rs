@@ -6,6 +6,7 @@ use super::channel::{ChannelMode, Consumers};
 use super::channels::Channels;
 use super::connection::{Close, Connection, Layer, PendingClose};
 use super::stopping::HeldClose;
+use super::temporary::QueueKind;
 use super::texts::{ACCESS_REFUSED, CloseReason, FRAME_ERROR, REPLY_SUCCESS};
 use crate::contract::{
     ConsumedQueues, ConsumerStatus, Ending, PerSide, Reason, SIDES, ShutdownCommand, Side,
@@ -69,6 +70,7 @@ impl EndHandler for Connection {
                 }
             }
             ShutdownCommand::SkipFurtherJobs => self.skip_further_jobs(),
+            ShutdownCommand::SkipPossibleJobs => self.skip_jobs_from(QueueKind::Shareable),
             ShutdownCommand::WithholdJobs => self.withhold_jobs(),
             ShutdownCommand::Drain => {
                 self.leave(Ending::ours(Reason::Drain), "sizegate is shutting down")

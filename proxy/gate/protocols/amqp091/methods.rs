@@ -142,9 +142,9 @@ impl Connection {
                 self.temporary.declare(&mut state.queues, queue);
             }
             (Side::Broker, M::Other(QUEUE_DECLARE_OK), _) => {
-                let name = input.get(..len).and_then(declared_queue);
-                self.temporary
-                    .declare_ok(&mut state.queues, name.unwrap_or_default());
+                if let Some(queue) = input.get(..len).and_then(declared_queue) {
+                    self.temporary.declare_ok(&mut state.queues, queue);
+                }
             }
             _ => self.consumes(from, header, method)?,
         }

@@ -10,6 +10,7 @@ use parsers::amqp091::{Cancel, Channel, Method, MethodId, encode};
 use super::channel::{ChannelMode, ChannelState, Consumers};
 use super::channels::Channels;
 use super::connection::{Close, Connection};
+use super::temporary::QueueKind;
 use crate::contract::{Ending, Reason, Side};
 use crate::guard::{JobSupply, StopScope};
 
@@ -69,13 +70,22 @@ impl Connection {
         }
     }
 
+    /// A shareable queue may have only this consumer, which would then lose its backlog. So it counts only with a sign
+    /// of work: another consumer, or results.
     pub(super) fn skip_further_jobs(&mut self) {
+        let has_published = self.channels.iter().any(|(_, state)| state.has_published);
+        self.skip_jobs_from(match has_published {
+            true => QueueKind::Shareable,
+            false => QueueKind::Shared,
+        });
+    }
+
+    /// Skips all further jobs if the client consumes a queue of this kind, or of a later one.
+    pub(super) fn skip_jobs_from(&mut self, least: QueueKind) {
         // A mere subscriber would lose its skipped events. A worker's are skipped with its jobs, because they would
         // keep it connected while it holds those jobs back.
-        let works = self
-            .channels
-            .iter()
-            .any(|(_, state)| state.queues.may_share_jobs());
+        let mut channels = self.channels.iter();
+        let works = channels.any(|(_, state)| state.queues.has_consumed(least));
         // Without its consumers, a delivery without acknowledgements would pass for a job, and be lost.
         self.skips_jobs |=
             self.follows_consumers() && (works || self.job_supply == JobSupply::Withheld);

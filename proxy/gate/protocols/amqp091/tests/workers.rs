@@ -332,25 +332,33 @@ fn only_further_jobs_are_skipped_before_a_shutdown_and_none_is_acknowledged() {
 
 #[test]
 fn the_deliveries_of_a_temporary_queue_are_skipped_only_for_a_worker() {
+    use ShutdownCommand::{SkipFurtherJobs, SkipPossibleJobs};
     let (exclusive, auto_delete) = (0x04, 0x08);
     let declare_other = method(1, (50, 10), &[b"\0\0\x04jobs", &[auto_delete], &[0; 4]]);
-    for (bits, other_work, is_skipped) in [
-        (exclusive, heartbeat(), false),
-        (exclusive, publish(10), false),
-        (exclusive, worker("c"), true),
-        (exclusive, get(1, false), true),
-        (exclusive, [declare_other, publish(10)].concat(), false),
-        (exclusive | auto_delete, heartbeat(), false),
-        (auto_delete, heartbeat(), true),
-        (auto_delete, publish(10), true),
-    ] {
+    #[rustfmt::skip]
+    let table = [
+        // The queue's bits and its earlier consumers.
+        (exclusive, 0, heartbeat(), SkipFurtherJobs, false),
+        (exclusive, 0, [declare_other, publish(10)].concat(), SkipPossibleJobs, false),
+        (exclusive | auto_delete, 1, publish(10), SkipPossibleJobs, false),
+        (exclusive, 0, worker("c"), SkipFurtherJobs, true),
+        (exclusive, 0, get(1, false), SkipFurtherJobs, true),
+        (auto_delete, 0, heartbeat(), SkipFurtherJobs, false),
+        (auto_delete, 0, heartbeat(), SkipPossibleJobs, true),
+        (auto_delete, 1, heartbeat(), SkipFurtherJobs, true),
+        (auto_delete, 0, publish(10), SkipFurtherJobs, true),
+    ];
+    for (bits, consumers, other_work, command, is_skipped) in table {
         let mut gate = opened(Terms::DEFAULT);
         gate.forwards(Client, channel_open(7));
         gate.forwards(Broker, channel_open_ok(7));
         let declare = method(7, (50, 10), &[b"\0\0\x03own", &[bits], &[0; 4]]);
         let subscribe = method(7, (60, 20), &[b"\0\0\x03own\x01e\x08\0\0\0\0"]);
-        gate.forwards(Client, [other_work, declare, subscribe].concat());
-        gate.gate.shut_down(ShutdownCommand::SkipFurtherJobs);
+        gate.forwards(Client, [other_work, declare].concat());
+        let counts = [0, 0, 0, 9, 0, 0, 0, consumers];
+        gate.forwards(Broker, method(7, (50, 11), &[b"\x03own", &counts]));
+        gate.forwards(Client, subscribe);
+        gate.gate.shut_down(command);
         gate.feed(Broker, &Message::on(7, 10).delivered("e", 1));
         assert_eq!(gate.sent_to(Client).is_empty(), is_skipped, "{bits}");
     }

@@ -62,7 +62,9 @@ impl EndHandler for Connection {
             ShutdownCommand::Drain => self.drain(),
             ShutdownCommand::ReturnJobs => self.return_jobs(),
             // No stop is deferred, because a single active consumer stays active without credit.
-            ShutdownCommand::CancelIfShared(_) | ShutdownCommand::SkipFurtherJobs => {}
+            ShutdownCommand::CancelIfShared(_)
+            | ShutdownCommand::SkipFurtherJobs
+            | ShutdownCommand::SkipPossibleJobs => {}
         }
     }
 

@@ -1,0 +1,52 @@
+//! How long a client has needed for its jobs since the shutdown began.
+//!
+//! A job that still runs at the end of `--drain-timeout` runs twice, so a client should not begin one shortly before.
+
+use std::time::Duration;
+
+use gate::internal::ConsumerStatus;
+use tokio::time::Instant;
+
+/// The periods in which a client has held jobs.
+#[derive(Debug, Default)]
+pub(super) struct JobTimes {
+    /// The beginning of the current period.
+    busy_since: Option<Instant>,
+    /// The longest period that is over.
+    longest: Duration,
+}
+
+impl JobTimes {
+    /// Call this after each turn of the connection.
+    pub(super) fn observe(&mut self, consumers: ConsumerStatus, now: Instant) {
+        if consumers.has_open_jobs {
+            self.busy_since.get_or_insert(now);
+        } else if let Some(since) = self.busy_since.take() {
+            self.longest = self.longest.max(now - since);
+        }
+    }
+
+    /// Whether a further job is likely to finish within this time.
+    pub(super) fn fit_into(&self, time: Duration) -> bool {
+        self.longest * MARGIN < time
+    }
+}
+
+/// Jobs vary, and the first one may have begun before the shutdown.
+const MARGIN: u32 = 2;
+
+#[cfg(test)]
+#[test]
+fn a_further_job_needs_twice_the_time_of_the_longest_one() {
+    let start = Instant::now();
+    let mut times = JobTimes::default();
+    for (second, has_open_jobs) in [(0, true), (1, true), (3, false), (9, true), (10, false)] {
+        let consumers = ConsumerStatus {
+            has_open_jobs,
+            ..ConsumerStatus::default()
+        };
+        times.observe(consumers, start + Duration::from_secs(second));
+    }
+    assert!(times.fit_into(Duration::from_secs(7)));
+    assert!(!times.fit_into(Duration::from_secs(6)));
+}
