@@ -84,13 +84,17 @@ impl IdentityFiles {
             .iter()
             .filter_map(|it| ParsedCertificate::from_der(it).ok());
         let own = parsed.next().filter(|it| !it.is_self_signed())?;
-        let (_, own_end) = own.validity().ok()?;
+        let (own_start, own_end) = own.validity().ok()?;
+
         // A renewed or cross-signed issuer can be in the file twice, and one valid copy is enough.
         let (not_before, not_after) = parsed
             .filter(|it| it.subject == own.issuer && it.matches_key_id(&own.signed))
             .filter_map(|it| it.validity().ok())
             .max_by_key(|&(start, end)| ((start..=end).contains(&now), end))?;
-        (not_after < own_end || now < not_before).then(|| Lifetime {
+
+        // Some CAs shorten a new certificate to their own end. Each renewal then looks fresh, but gains no time.
+        let caps_renewals = not_after == own_end && not_before < own_start;
+        (not_after < own_end || caps_renewals || now < not_before).then(|| Lifetime {
             role,
             file: self.cert.path().to_owned(),
             not_before,

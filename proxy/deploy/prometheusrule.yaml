@@ -255,11 +255,11 @@ spec:
               The shutdown takes longer than --drain-timeout and --linger allow.
 
         - alert: SizegateCertificateExpires
-          # Many revocation lists are valid for only a day. Both alerts also wait for the last fifth of a life.
+          # Many revocation lists are valid for only a day. Both alerts wait for the last fifth of a certificate's life.
           expr: >-
             (sizegate_certificate_expiry_timestamp_seconds{role!="client-crl"} - time() < 7 * 86400
-            or sizegate_certificate_expiry_timestamp_seconds{role="client-crl"} - time() < 4 * 3600)
-            unless sizegate_certificate_expires_soon_timestamp_seconds > time()
+            unless sizegate_certificate_expires_soon_timestamp_seconds > time())
+            or sizegate_certificate_expiry_timestamp_seconds{role="client-crl"} - time() < 4 * 3600
           for: 1h
           labels:
             severity: warning

@@ -115,7 +115,9 @@ tests:
         eval_time: 90m
         exp_samples: [{labels: '{alertname="SizegateCertificateExpires"}', value: 1}]
   - interval: 1m
-    input_series: [{series: 'sizegate_certificate_expiry_timestamp_seconds{role="client-crl"}', values: 9000x90}]
+    input_series:
+      - {series: 'sizegate_certificate_expiry_timestamp_seconds{role="client-crl"}', values: 9000x90}
+      - {series: 'sizegate_certificate_expires_soon_timestamp_seconds{role="client-crl"}', values: 7200x90}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing", role="client-crl"})
         eval_time: 90m

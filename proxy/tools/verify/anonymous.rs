@@ -86,4 +86,4 @@ impl AnonymousLogins {
 }
 
 const REMEDY: &str = "For RabbitMQ, add --local-user guest, or set mqtt.allow_anonymous = false, and then restart sizegate. \
-    If such clients are welcome, run verify with --allow-guest.";
+    If such clients are welcome, or the broker gives them another user, run verify with --allow-guest.";

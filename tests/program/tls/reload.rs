@@ -143,6 +143,35 @@ fn the_last_fifth_of_a_short_life_is_a_metric() {
 }
 
 #[test]
+fn a_fresh_certificate_that_ends_with_its_old_issuer_expires_soon_with_that_issuer() {
+    use rcgen::{CertificateParams, DnType, Issuer, KeyPair, date_time_ymd};
+    let key = KeyPair::generate().unwrap();
+    let [issuer, own] = [("issuer", 1), ("own", 10)].map(|(name, first_day)| {
+        let mut params = CertificateParams::new(["localhost".to_owned()]).unwrap();
+        params.distinguished_name.push(DnType::CommonName, name);
+        params.not_before = date_time_ymd(1970, 1, first_day);
+        params.not_after = date_time_ymd(1970, 1, 11);
+        params
+    });
+    let above = issuer.self_signed(&key).unwrap().pem();
+    let own = own
+        .signed_by(&key, &Issuer::new(issuer, &key))
+        .unwrap()
+        .pem();
+    let certificates = Certificates::new();
+    fs::write(certificates.file("server.crt"), own + &above).unwrap();
+    fs::write(certificates.file("server.key"), key.serialize_pem()).unwrap();
+
+    let sidecar = start(&certificates, &SERVER).sidecar;
+    sidecar.nth_line("certificate expired", 1);
+    let name = "sizegate_certificate_expires_soon_timestamp_seconds";
+    assert_eq!(
+        sidecar.metrics().value(name, &[("role", "server")]),
+        8.0 * 86_400.0
+    );
+}
+
+#[test]
 fn replaced_cas_apply_to_new_clients_and_new_broker_connections() {
     let certificates = Certificates::new();
     let cas = [
