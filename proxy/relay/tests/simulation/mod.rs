@@ -22,6 +22,7 @@ mod permits;
 mod play;
 mod scene;
 mod seeds;
+mod shared_queue;
 mod shortage;
 mod slow_broker;
 mod speakers;
