@@ -43,8 +43,8 @@ fn main() -> ExitCode {
         let result = match parts[0] {
             "idle" => site.idle(count),
             "fast" => site.formerly_fast(count),
-            "widened" => site.widened(Sender::Broker),
-            "widened-burst" => site.widened(Sender::Device),
+            "widened" => site.widened(Sender::Broker, chosen_count),
+            "widened-burst" => site.widened(Sender::Device, chosen_count),
             "upload" => site.uploads(count),
             "storm" => site.storm(count),
             "burst" => site.burst(chosen_count),

@@ -27,11 +27,17 @@ impl Site {
         format!("{admitted}; all stall: {}", self.stall(Sender::Broker))
     }
 
-    /// A fleet of the sizing rule widens as far as it may for the messages of one side. Then all stall in a
-    /// broadcast, or all publish at once.
-    pub(crate) fn widened(&mut self, sender: Sender) -> String {
-        let admitted = self.connect(self.sizing_rule());
-        let widening = 3 * (self.number("memory.max") >> 20) / 2;
+    /// The largest fleet in which the messages of this side may widen uses up the budget for that. Then all stall in a
+    /// broadcast, or all publish at once. With a count, that many devices try the same.
+    pub(crate) fn widened(&mut self, sender: Sender, count: Option<usize>) -> String {
+        let limit = self.number("memory.max");
+        let most = self.sizing_rule(match sender {
+            Sender::Device => limit / 4 * 3,
+            Sender::Broker => limit,
+        });
+        let count = count.unwrap_or(most);
+        let admitted = self.connect(count);
+        let widening = count.min(3 * (limit >> 20) / 2);
 
         // In groups, because the emulated machine is too slow for frequent messages to all devices.
         let message = publish(60_000);
@@ -46,10 +52,10 @@ impl Site {
             .lines()
             .find_map(|line| line.strip_prefix("sizegate_buffer_memory_widened_bytes "));
         let kib = widened.map_or(0, |bytes| bytes.parse::<usize>().unwrap() >> 10);
-        // A full fleet has no memory left for wide uploads.
-        self.has_failed |= kib == 0 && matches!(sender, Sender::Broker);
+        self.has_failed |= kib == 0 && count <= most;
+
         let result = match sender {
-            Sender::Device => self.burst(None),
+            Sender::Device => self.burst(Some(count)),
             Sender::Broker => format!("{admitted}; all stall: {}", self.stall(sender)),
         };
         self.has_failed |= self.fleet.iter().any(is_reset);
@@ -84,7 +90,7 @@ impl Site {
     /// All devices publish 200 messages of 1 kB at once, and the broker reads. By default, they are as many as the
     /// sizing rule of docs/guide/size-memory.md allows. More than that may be reset.
     pub(crate) fn burst(&mut self, count: Option<usize>) -> String {
-        let allowed = self.sizing_rule();
+        let allowed = self.sizing_rule(self.number("memory.max"));
         let count = count.unwrap_or(allowed);
         let admitted = self.connect(count);
         let messages = publish(1_000).repeat(200);
@@ -112,10 +118,10 @@ impl Site {
         format!("{first}; doubled: {second}; a quarter stall at {lowered} MiB: {stalled}")
     }
 
-    /// The devices that docs/guide/size-memory.md allows under the limit.
-    fn sizing_rule(&self) -> usize {
+    /// The devices that docs/guide/size-memory.md allows under this limit.
+    fn sizing_rule(&self, limit: usize) -> usize {
         let each = if self.tls.is_some() { 150 } else { 100 } << 10;
-        (self.number("memory.max") - (4 << 20)) / each
+        (limit - (4 << 20)) / each
     }
 
     /// The median delays of the last device's messages.
