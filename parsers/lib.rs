@@ -26,8 +26,7 @@ pub mod internal {
     pub use crate::amqp091::mark::with_header;
     pub use crate::amqp091::qos::{BASIC_QOS, QosScope, basic_qos};
     pub use crate::amqp091::queue::{
-        DeclaredQueue, QUEUE_DECLARE, QUEUE_DECLARE_OK, TemporaryQueue, declared_queue,
-        temporary_queue,
+        QUEUE_DECLARE, QUEUE_DECLARE_OK, TemporaryQueue, declared_queue, temporary_queue,
     };
     pub use crate::mqtt::connack::{has_shared_subscriptions, server_reference};
 }

@@ -38,27 +38,10 @@ pub fn temporary_queue(frame: &[u8]) -> Option<TemporaryQueue<'_>> {
     })
 }
 
-/// The broker's answer to queue.declare.
-#[derive(Clone, Copy, Debug)]
-pub struct DeclaredQueue<'a> {
-    /// The client's name for it, or the one that the broker has chosen.
-    pub name: &'a [u8],
-    /// Whether it has a consumer already.
-    pub has_consumers: bool,
-}
-
-/// The queue in a complete frame with queue.declare-ok.
-///
-/// ```text
-/// class-id: 2 | method-id: 2 | queue: shortstr | message-count: 4 | consumer-count: 4
-/// ```
-pub fn declared_queue(frame: &[u8]) -> Option<DeclaredQueue<'_>> {
-    let (counts, name) = shortstr(frame.get(FrameHeader::LEN + 4..)?).ok()?;
-    let has_consumers = counts.get(4..8).is_some_and(|count| count != [0; 4]);
-    Some(DeclaredQueue {
-        name,
-        has_consumers,
-    })
+/// The name in a complete frame with queue.declare-ok.
+pub fn declared_queue(frame: &[u8]) -> Option<&[u8]> {
+    let (_, name) = shortstr(frame.get(FrameHeader::LEN + 4..)?).ok()?;
+    Some(name)
 }
 
 const PASSIVE: u8 = 0x01;

@@ -28,16 +28,17 @@ impl JobTimes {
 
     /// Whether a further job is likely to finish within this time.
     pub(super) fn fit_into(&self, time: Duration) -> bool {
-        self.longest * MARGIN < time
+        self.longest.mul_f32(MARGIN) < time
     }
 }
 
-/// Jobs vary, and the first one may have begun before the shutdown.
-const MARGIN: u32 = 2;
+/// Jobs vary, and the first one may have begun before the shutdown. A larger margin would cost a queue's only consumer
+/// more of its backlog.
+const MARGIN: f32 = 1.5;
 
 #[cfg(test)]
 #[test]
-fn a_further_job_needs_twice_the_time_of_the_longest_one() {
+fn a_further_job_needs_half_as_much_time_again_as_the_longest_one() {
     let start = Instant::now();
     let mut times = JobTimes::default();
     for (second, has_open_jobs) in [(0, true), (1, true), (3, false), (9, true), (10, false)] {
@@ -47,6 +48,6 @@ fn a_further_job_needs_twice_the_time_of_the_longest_one() {
         };
         times.observe(consumers, start + Duration::from_secs(second));
     }
-    assert!(times.fit_into(Duration::from_secs(7)));
-    assert!(!times.fit_into(Duration::from_secs(6)));
+    assert!(times.fit_into(Duration::from_secs(5)));
+    assert!(!times.fit_into(Duration::from_secs(4)));
 }

@@ -142,9 +142,9 @@ impl Connection {
                 self.temporary.declare(&mut state.queues, queue);
             }
             (Side::Broker, M::Other(QUEUE_DECLARE_OK), _) => {
-                if let Some(queue) = input.get(..len).and_then(declared_queue) {
-                    self.temporary.declare_ok(&mut state.queues, queue);
-                }
+                let name = input.get(..len).and_then(declared_queue);
+                self.temporary
+                    .declare_ok(&mut state.queues, name.unwrap_or_default());
             }
             _ => self.consumes(from, header, method)?,
         }

@@ -70,13 +70,13 @@ impl Connection {
         }
     }
 
-    /// A shareable queue may have only this consumer, which would then lose its backlog. So it counts only with a sign
-    /// of work: another consumer, or results.
+    /// A shareable queue may have only this consumer, which would then lose its backlog. So it counts only for a
+    /// client that publishes results. The count of consumers in queue.declare-ok is no evidence, because they may have left.
     pub(super) fn skip_further_jobs(&mut self) {
         let has_published = self.channels.iter().any(|(_, state)| state.has_published);
         self.skip_jobs_from(match has_published {
             true => QueueKind::Shareable,
-            false => QueueKind::Shared,
+            false => QueueKind::Lasting,
         });
     }
 

@@ -5,7 +5,7 @@
 
 use std::hash::{DefaultHasher, Hasher};
 
-use parsers::internal::{DeclaredQueue, TemporaryQueue};
+use parsers::internal::TemporaryQueue;
 
 /// What becomes of a queue's open deliveries when their consumer ends. A later kind keeps them more surely.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -14,8 +14,6 @@ pub(super) enum QueueKind {
     Private,
     /// It is auto-delete, and other connections can know its name. They return if one of those consumes too.
     Shareable,
-    /// It is shareable, and had a consumer already when this connection declared it.
-    Shared,
     /// They return.
     #[default]
     Lasting,
@@ -57,39 +55,34 @@ impl TemporaryQueues {
         }
     }
 
-    /// Records a queue.declare-ok.
+    /// Records a queue.declare-ok. Names that the broker chooses begin with `amq.`, which a client's own may not. So the
+    /// answer to an earlier declare is not mistaken for this one.
     #[cold]
-    pub(super) fn declare_ok(&mut self, channel: &mut ChannelQueues, queue: DeclaredQueue<'_>) {
-        // Names that the broker chooses begin with `amq.`, which a client's own may not. So the answer to an earlier
-        // declare is not mistaken for this one.
-        if queue.name.starts_with(b"amq.") && std::mem::take(&mut channel.awaits_name) {
-            self.add(queue.name, QueueKind::Private);
-        } else if queue.has_consumers
-            && let Some(kind @ QueueKind::Shareable) = self.kind_of(queue.name)
-        {
-            *kind = QueueKind::Shared;
+    pub(super) fn declare_ok(&mut self, channel: &mut ChannelQueues, name: &[u8]) {
+        if name.starts_with(b"amq.") && std::mem::take(&mut channel.awaits_name) {
+            self.add(name, QueueKind::Private);
         }
     }
 
     /// Records a basic.consume or a basic.get with acknowledgements, and returns the kind of its queue.
-    pub(super) fn consume(&mut self, channel: &mut ChannelQueues, queue: &[u8]) -> QueueKind {
+    pub(super) fn consume(&self, channel: &mut ChannelQueues, queue: &[u8]) -> QueueKind {
         let kind = match queue {
             b"" => channel.latest,
-            name => self.kind_of(name).map_or(QueueKind::Lasting, |kind| *kind),
+            name => self.kind_of(name),
         };
         channel.consumed = Some(channel.consumed.map_or(kind, |earlier| earlier.max(kind)));
         kind
     }
 
-    fn kind_of(&mut self, name: &[u8]) -> Option<&mut QueueKind> {
+    fn kind_of(&self, name: &[u8]) -> QueueKind {
         // This saves a hash for each basic.get of most clients.
         if self.0.is_empty() {
-            return None;
+            return QueueKind::Lasting;
         }
 
         let wanted = hash(name);
-        let found = self.0.iter_mut().rfind(|(known, _)| *known == wanted);
-        found.map(|(_, kind)| kind)
+        let found = self.0.iter().rfind(|(known, _)| *known == wanted);
+        found.map_or(QueueKind::Lasting, |(_, kind)| *kind)
     }
 
     fn add(&mut self, name: &[u8], kind: QueueKind) {

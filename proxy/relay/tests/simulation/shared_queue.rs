@@ -10,37 +10,29 @@ use super::scene::Transport;
 const DRAIN: Duration = Duration::from_secs(25);
 
 #[tokio::test(start_paused = true)]
-async fn a_worker_that_has_joined_others_ends_after_its_running_job() {
-    let job = Duration::from_secs(3);
-    assert_eq!(time_at_work(1, job).await.as_secs(), 3);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_consumer_that_may_be_alone_works_until_no_further_job_would_finish() {
+async fn a_busy_consumer_works_until_no_further_job_would_finish() {
     for job in [200, 1_000, 3_000, 14_000].map(Duration::from_millis) {
-        let time = time_at_work(0, job).await;
+        let time = time_at_work(job).await;
         assert!(
-            time + 2 * job + Duration::from_secs(1) > DRAIN,
+            time + job * 3 / 2 + Duration::from_secs(1) > DRAIN,
             "{job:?}: {time:?}"
         );
     }
 }
 
 /// How long the consumer gets jobs. Fails unless the broker gets the acknowledgement of each one.
-async fn time_at_work(earlier_consumers: u8, job: Duration) -> Duration {
+async fn time_at_work(job: Duration) -> Duration {
     let shared = Setting::default().shared();
     let mut line = Line::relayed(&shared, Transport::Tcp, BROKER_IS_UP).await;
     let (queue, auto_delete, no_table) = (&short("jobs"), 0x08, &long(b""));
     let mut steps = greeting("amqp091");
+    // The answer counts another consumer, which may have left since.
     steps.extend([
         (
             From::Client,
             method(1, (50, 10), &[&[0, 0], queue, &[auto_delete], no_table]),
         ),
-        (
-            From::Broker,
-            method(1, (50, 11), &[queue, &[0; 7], &[earlier_consumers]]),
-        ),
+        (From::Broker, method(1, (50, 11), &[queue, &[0; 7], &[1]])),
         (
             From::Client,
             method(1, (60, 20), &[&[0, 0], queue, &short("c"), &[0], no_table]),

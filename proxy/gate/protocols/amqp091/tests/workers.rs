@@ -337,25 +337,23 @@ fn the_deliveries_of_a_temporary_queue_are_skipped_only_for_a_worker() {
     let declare_other = method(1, (50, 10), &[b"\0\0\x04jobs", &[auto_delete], &[0; 4]]);
     #[rustfmt::skip]
     let table = [
-        // The queue's bits and its earlier consumers.
-        (exclusive, 0, heartbeat(), SkipFurtherJobs, false),
-        (exclusive, 0, [declare_other, publish(10)].concat(), SkipPossibleJobs, false),
-        (exclusive | auto_delete, 1, publish(10), SkipPossibleJobs, false),
-        (exclusive, 0, worker("c"), SkipFurtherJobs, true),
-        (exclusive, 0, get(1, false), SkipFurtherJobs, true),
-        (auto_delete, 0, heartbeat(), SkipFurtherJobs, false),
-        (auto_delete, 0, heartbeat(), SkipPossibleJobs, true),
-        (auto_delete, 1, heartbeat(), SkipFurtherJobs, true),
-        (auto_delete, 0, publish(10), SkipFurtherJobs, true),
+        (exclusive, heartbeat(), SkipFurtherJobs, false),
+        (exclusive, [declare_other, publish(10)].concat(), SkipPossibleJobs, false),
+        (exclusive | auto_delete, publish(10), SkipPossibleJobs, false),
+        (exclusive, worker("c"), SkipFurtherJobs, true),
+        (exclusive, get(1, false), SkipFurtherJobs, true),
+        (auto_delete, heartbeat(), SkipFurtherJobs, false),
+        (auto_delete, heartbeat(), SkipPossibleJobs, true),
+        (auto_delete, publish(10), SkipFurtherJobs, true),
     ];
-    for (bits, consumers, other_work, command, is_skipped) in table {
+    for (bits, other_work, command, is_skipped) in table {
         let mut gate = opened(Terms::DEFAULT);
         gate.forwards(Client, channel_open(7));
         gate.forwards(Broker, channel_open_ok(7));
         let declare = method(7, (50, 10), &[b"\0\0\x03own", &[bits], &[0; 4]]);
         let subscribe = method(7, (60, 20), &[b"\0\0\x03own\x01e\x08\0\0\0\0"]);
         gate.forwards(Client, [other_work, declare].concat());
-        let counts = [0, 0, 0, 9, 0, 0, 0, consumers];
+        let counts = [0, 0, 0, 9, 0, 0, 0, 1];
         gate.forwards(Broker, method(7, (50, 11), &[b"\x03own", &counts]));
         gate.forwards(Client, subscribe);
         gate.gate.shut_down(command);
