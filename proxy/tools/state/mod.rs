@@ -74,7 +74,11 @@ impl State {
                 () = self.services.lifecycle.draining.cancelled() => break,
             }
         }
-        self.step(Occasion::Drain).await;
+
+        // The drain frees memory, so a save that had to wait may succeed before the process is killed.
+        while self.step(Occasion::Drain).await.is_none() && lock(&self.failure).is_some() {
+            sleep(DRAIN_RETRY).await;
+        }
     }
 
     /// Waits until the state is loaded, or until a problem says why it is not.
@@ -126,3 +130,4 @@ impl State {
 
 /// The longest delay of a stop, and of the first answer to `sizegate top`. The startup probes allow five seconds.
 const MAX_WAIT: Duration = Duration::from_secs(3);
+const DRAIN_RETRY: Duration = Duration::from_secs(1);

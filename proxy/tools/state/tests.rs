@@ -107,6 +107,25 @@ async fn only_the_stop_saves_while_clients_need_the_memory() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_drain_saves_as_soon_as_it_has_freed_the_memory() {
+    let folder = tempdir().unwrap();
+    let (memory, gauge) = TestGauge::memory();
+    let mut node = Node::new("");
+    Arc::make_mut(&mut node.0.services).memory = Arc::new(memory);
+    let state = State::new(folder.path(), node.0.clone());
+    node.send("user", "id", "monthly", 5_000_000);
+
+    gauge.set_and_wait(percent(86)).await;
+    node.0.services.lifecycle.begin_drain(Duration::ZERO);
+    let mut keeping = std::pin::pin!(state.keep());
+    assert!(timeout(5 * DRAIN_RETRY, &mut keeping).await.is_err());
+
+    gauge.set(0);
+    keeping.await;
+    assert!(stored(folder.path()).contains("monthly"));
+}
+
 #[test]
 fn an_unusable_file_is_kept_until_the_operator_removes_it() {
     let whole = Node::new("").0.snapshot();
