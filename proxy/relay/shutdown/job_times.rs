@@ -26,15 +26,16 @@ impl JobTimes {
         }
     }
 
-    /// Whether a further job is likely to finish within this time.
+    /// Whether a further job should begin with this time left.
     pub(super) fn fit_into(&self, time: Duration) -> bool {
-        self.longest.mul_f32(MARGIN) < time
+        self.longest.mul_f32(MARGIN).min(MAX_RESERVE) < time
     }
 }
 
-/// Jobs vary, and the first one may have begun before the shutdown. A larger margin would cost a queue's only consumer
-/// more of its backlog.
+/// Jobs vary, and the first one may have begun before the shutdown.
 const MARGIN: f32 = 1.5;
+/// A queue's only consumer loses the jobs that it could have done in this time. That is worse than repeating a long job.
+const MAX_RESERVE: Duration = Duration::from_secs(5);
 
 #[cfg(test)]
 #[test]
@@ -50,4 +51,8 @@ fn a_further_job_needs_half_as_much_time_again_as_the_longest_one() {
     }
     assert!(times.fit_into(Duration::from_secs(5)));
     assert!(!times.fit_into(Duration::from_secs(4)));
+
+    // One long job must not cost the whole backlog.
+    times.longest = Duration::from_secs(11);
+    assert!(times.fit_into(Duration::from_secs(6)));
 }

@@ -11,7 +11,7 @@ const DRAIN: Duration = Duration::from_secs(25);
 
 #[tokio::test(start_paused = true)]
 async fn a_busy_consumer_works_until_no_further_job_would_finish() {
-    for job in [200, 1_000, 3_000, 14_000].map(Duration::from_millis) {
+    for job in [200, 1_000, 3_000, 4_500].map(Duration::from_millis) {
         let time = time_at_work(job).await;
         assert!(
             time + job * 3 / 2 + Duration::from_secs(1) > DRAIN,
