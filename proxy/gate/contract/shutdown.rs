@@ -18,7 +18,7 @@ pub enum ShutdownCommand<'a> {
     /// The client has no open job. Where the protocol allows it, a worker is sent no further job, because that would
     /// run twice. The broker takes such jobs back at the close.
     SkipFurtherJobs,
-    /// The client has no open job, and no time for another. So jobs are skipped even if it only may be a worker.
+    /// The client has no open job, and `--drain-timeout` is over. So jobs are skipped even if it only may be a worker.
     SkipPossibleJobs,
     /// The client is sent no further job, and the broker is asked to deliver none. The close will wait for `ReturnJobs`.
     WithholdJobs,
@@ -36,6 +36,8 @@ pub struct ConsumerStatus {
     pub has_open_jobs: bool,
     /// Whether the client holds or expects jobs from a queue that is not known to end with the connection.
     pub is_worker: bool,
+    /// Whether it has consumed a queue whose jobs return only if another connection consumes it too.
+    pub may_share_queue: bool,
     /// Whether the broker has been sent some frames of a message, and the client still owes the others.
     pub is_within_message: bool,
     /// Whether the broker may still deliver a job of a lasting queue to this connection.

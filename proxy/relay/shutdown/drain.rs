@@ -26,7 +26,8 @@ use crate::cli::DrainJobs;
 ///      +--no job left-- AwaitsJobs
 /// ```
 ///
-/// No wait lasts beyond the drain's last end, except a worker's upload and the backlog of a delayed client.
+/// No wait lasts beyond the drain's last end, except a worker's upload, the backlog of a delayed client, and
+/// [`Situation::overtime`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Drain {
     /// Only the shutdown or a timer changes anything.
@@ -66,7 +67,7 @@ pub(super) enum DrainStep {
     /// Send the client no further job, and move the timer to this time.
     WithholdJobsUntil(Instant),
     /// The last job is done. Skip further jobs, and let the timer fire after [`result_wait`] at the latest.
-    AwaitResult,
+    AwaitResult { is_overtime: bool },
     /// End the connection between two frames, and abort it if it is still open at this time.
     End { abort_at: Instant },
     /// End the connection in that way, but hold its close until all deliveries have stopped, or until `close_by`.
@@ -97,7 +98,10 @@ impl Drain {
             Self::AwaitsUpload if situation.is_uploading => return None,
             Self::AwaitsJobs if situation.returns_jobs() => situation.try_to_end(has_backlog),
             Self::AwaitsJobs if situation.consumers.has_open_jobs => return None,
-            Self::AwaitsJobs => (Self::Idle, DrainStep::AwaitResult),
+            Self::AwaitsJobs => {
+                let is_overtime = situation.now >= situation.last_end;
+                (Self::Idle, DrainStep::AwaitResult { is_overtime })
+            }
             Self::WatchesForJobs | Self::AwaitsUpload | Self::Due => {
                 situation.try_to_end(has_backlog)
             }
@@ -121,6 +125,7 @@ impl Situation {
             linger,
             ..
         } = *self;
+        let overtime = self.overtime();
 
         if self.returns_jobs() {
             // AMQP 0-9-1 cannot cancel a consumer within a message, so even a drain of no time waits a little.
@@ -128,8 +133,8 @@ impl Situation {
             if self.is_uploading && now < upload_end {
                 return (Drain::AwaitsUpload, WithholdJobsUntil(upload_end));
             }
-        } else if self.consumers.has_open_jobs && now < last_end {
-            return (Drain::AwaitsJobs, WaitUntil(last_end));
+        } else if self.consumers.has_open_jobs && now < last_end + overtime {
+            return (Drain::AwaitsJobs, WaitUntil(last_end + overtime));
         }
 
         // The other half of `--linger` is left for the close.
@@ -141,7 +146,7 @@ impl Situation {
             };
         }
 
-        let abort_at = last_end.max(now) + linger;
+        let abort_at = (last_end + linger).max(now + (linger - overtime));
         if !self.returns_jobs() {
             return (Drain::Idle, DrainStep::End { abort_at });
         }
@@ -153,6 +158,18 @@ impl Situation {
         let close_by = self.all_woken.max(now) + wait;
         let abort_at = abort_at.max(close_by + linger / 2);
         (Drain::Idle, DrainStep::EndWorker { close_by, abort_at })
+    }
+
+    /// The part of `--linger` in which the client may finish its last job. It is never longer than the drain itself.
+    ///
+    /// If other workers share its auto-delete queue, an unfinished job runs twice. If none does, an early end deletes
+    /// the backlog. sizegate cannot tell which, so the client gets jobs until the last end, and may finish after that.
+    fn overtime(&self) -> Duration {
+        if !self.consumers.may_share_queue || self.consumers.is_worker {
+            return Duration::ZERO;
+        }
+        let drain_time = self.last_end.saturating_duration_since(self.all_woken);
+        drain_time.min(self.linger / 2)
     }
 
     /// The longest wait for the deliveries to stop. The other half of `--linger` is left for the close.
@@ -204,6 +221,7 @@ mod tests {
         };
         let wait = |millis| Some(WaitUntil(at(millis)));
         let withhold = |millis| Some(WithholdJobsUntil(at(millis)));
+        let result = |is_overtime| Some(AwaitResult { is_overtime });
         #[rustfmt::skip]
         let table = [
             (Return, Drain::begin(Return), 0, "upload", WatchesForJobs, None),
@@ -228,14 +246,20 @@ mod tests {
             (Return, Due, 1, "temporary", AwaitsJobs, wait(25_000)),
             (Return, AwaitsJobs, 2, "temporary", AwaitsJobs, None),
             (Return, AwaitsJobs, 2, "job", Idle, stop(2_002, 30_000)),
-            (Return, AwaitsJobs, 2, "", Idle, Some(AwaitResult)),
+            (Return, AwaitsJobs, 2, "", Idle, result(false)),
             (Return, Due, 25_000, "temporary", Idle, end(30_000)),
+            (Return, Due, 25_000, "temporary shared", AwaitsJobs, wait(27_500)),
+            (Return, AwaitsJobs, 24_999, "shared", Idle, result(false)),
+            (Return, AwaitsJobs, 25_000, "shared", Idle, result(true)),
+            (Return, Due, 27_500, "temporary shared", Idle, end(30_000)),
+            (Return, Due, 0, "temporary shared quick", Idle, end(1_000)),
+            (Wait, Due, 25_000, "job shared", Idle, end(30_000)),
             (Wait, Drain::begin(Wait), 0, "job", Idle, None),
             (Wait, Due, 1, "consumer", Idle, end(30_000)),
             (Wait, Due, 1, "backlog", Idle, wait(301)),
             (Wait, Due, 1, "job upload", AwaitsJobs, wait(25_000)),
             (Wait, AwaitsJobs, 2, "job", AwaitsJobs, None),
-            (Wait, AwaitsJobs, 2, "", Idle, Some(AwaitResult)),
+            (Wait, AwaitsJobs, 2, "", Idle, result(false)),
             (Wait, Due, 25_000, "job", Idle, end(30_000)),
         ];
         for (jobs, before, now, facts, after, expected) in table {
@@ -253,6 +277,7 @@ mod tests {
                 consumers: ConsumerStatus {
                     has_open_jobs: facts.contains("job") || facts.contains("temporary"),
                     is_worker: facts.contains("job") || facts.contains("consumer"),
+                    may_share_queue: facts.contains("shared"),
                     stops_in_silence: facts.contains("silent"),
                     ..ConsumerStatus::default()
                 },

@@ -4,7 +4,6 @@
 //! their facts, and turns their decisions into commands for the gate, timers, and [`ClosingEvent`]s.
 
 mod drain;
-mod job_times;
 
 use std::task::Context;
 use std::time::Duration;
@@ -14,7 +13,6 @@ use gate::internal::ShutdownCommand;
 use tokio::time::Instant;
 
 use self::drain::{Drain, DrainStep, Situation, result_wait};
-use self::job_times::JobTimes;
 use super::closing::ClosingEvent;
 use super::parts::ConnectionParts;
 use super::timers::Deadline;
@@ -23,7 +21,6 @@ use crate::transport::Socket;
 
 pub(super) struct Shutdown {
     drain: Drain,
-    job_times: JobTimes,
     barrier: BarrierMember,
     enrolment: Enrolment,
 }
@@ -32,7 +29,6 @@ impl Shutdown {
     pub(super) fn new(lifecycle: &Lifecycle, connection: u64) -> Self {
         Self {
             drain: Drain::Idle,
-            job_times: JobTimes::default(),
             barrier: lifecycle.job_barrier().join(),
             enrolment: lifecycle.enrol(connection),
         }
@@ -84,7 +80,17 @@ impl Shutdown {
                 parts.gate.shut_down(ShutdownCommand::WithholdJobs);
                 parts.timers.set(Deadline::DrainReached, Some(time));
             }
-            DrainStep::AwaitResult => self.await_result(&mut parts),
+            DrainStep::AwaitResult { is_overtime } => {
+                parts.gate.shut_down(match is_overtime {
+                    true => ShutdownCommand::SkipPossibleJobs,
+                    false => ShutdownCommand::SkipFurtherJobs,
+                });
+
+                let client = parts.directions.socket(Side::Client);
+                let round_trip = client.map_or(Duration::ZERO, |socket| socket.status().round_trip);
+                let time = Instant::now() + result_wait(round_trip);
+                parts.timers.set_at_latest(Deadline::DrainReached, time);
+            }
             DrainStep::End { abort_at } => end(&mut parts, abort_at),
             DrainStep::EndWorker { close_by, abort_at } => {
                 parts.gate.shut_down(ShutdownCommand::WithholdJobs);
@@ -96,36 +102,16 @@ impl Shutdown {
         true
     }
 
-    fn await_result<S: Socket>(&self, parts: &mut ConnectionParts<'_, S>) {
-        let client = parts.directions.socket(Side::Client);
-        let round_trip = client.map_or(Duration::ZERO, |socket| socket.status().round_trip);
-        let wait_end = Instant::now() + result_wait(round_trip);
-        parts.timers.set_at_latest(Deadline::DrainReached, wait_end);
-
-        // A job that is not skipped can begin until the end of that wait.
-        let last_end = parts.shared.services.lifecycle.last_end();
-        let time_left = last_end.saturating_duration_since(wait_end);
-        parts
-            .gate
-            .shut_down(match self.job_times.fit_into(time_left) {
-                true => ShutdownCommand::SkipFurtherJobs,
-                false => ShutdownCommand::SkipPossibleJobs,
-            });
-    }
-
     fn next_step<S: Socket>(&mut self, parts: &mut ConnectionParts<'_, S>) -> Option<DrainStep> {
-        let now = Instant::now();
-        let consumers = parts.gate.consumer_status();
-        self.job_times.observe(consumers, now);
         if self.drain == Drain::Idle {
             return None;
         }
-
         let lifecycle = &parts.shared.services.lifecycle;
         let from_client = parts.directions.of(Side::Client);
+        let consumers = parts.gate.consumer_status();
         let situation = Situation {
             jobs: parts.shared.flags.drain_jobs,
-            now,
+            now: Instant::now(),
             last_end: lifecycle.last_end(),
             all_woken: lifecycle.all_woken(),
             linger: parts.shared.flags.linger,

@@ -85,6 +85,7 @@ impl EndHandler for Connection {
         ConsumerStatus {
             has_open_jobs: !self.guard.is_unread() && states().any(|state| state.has_open_jobs()),
             is_worker: self.is_worker(),
+            may_share_queue: states().any(|state| state.queues.may_be_shared()),
             is_within_message: states().any(|state| state.contents.client.may_arrive()),
             may_get_jobs: self.may_get_jobs(),
             may_return_jobs: self.has_skipped_job || !is_jobless,

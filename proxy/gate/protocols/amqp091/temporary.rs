@@ -99,6 +99,11 @@ impl ChannelQueues {
         self.consumed.is_none_or(|kind| kind == QueueKind::Lasting)
     }
 
+    /// Whether the channel has consumed a shareable queue, and no lasting one.
+    pub(super) fn may_be_shared(&self) -> bool {
+        self.consumed == Some(QueueKind::Shareable)
+    }
+
     /// Whether the channel has consumed or polled a queue of this kind, or of a later one.
     pub(super) fn has_consumed(&self, least: QueueKind) -> bool {
         self.consumed.is_some_and(|kind| kind >= least)

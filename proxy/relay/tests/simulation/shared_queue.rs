@@ -10,13 +10,10 @@ use super::scene::Transport;
 const DRAIN: Duration = Duration::from_secs(25);
 
 #[tokio::test(start_paused = true)]
-async fn a_busy_consumer_works_until_no_further_job_would_finish() {
-    for job in [200, 1_000, 3_000, 4_500].map(Duration::from_millis) {
+async fn a_busy_consumer_works_until_the_timeout_and_finishes_its_last_job() {
+    for job in [200, 700, 1_000, 2_400].map(Duration::from_millis) {
         let time = time_at_work(job).await;
-        assert!(
-            time + job * 3 / 2 + Duration::from_secs(1) > DRAIN,
-            "{job:?}: {time:?}"
-        );
+        assert!(time >= DRAIN, "{job:?}: {time:?}");
     }
 }
 

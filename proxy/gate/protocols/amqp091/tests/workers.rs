@@ -356,6 +356,9 @@ fn the_deliveries_of_a_temporary_queue_are_skipped_only_for_a_worker() {
         let counts = [0, 0, 0, 9, 0, 0, 0, 1];
         gate.forwards(Broker, method(7, (50, 11), &[b"\x03own", &counts]));
         gate.forwards(Client, subscribe);
+        let status = gate.gate.consumer_status();
+        assert_eq!(status.may_share_queue, bits == auto_delete);
+
         gate.gate.shut_down(command);
         gate.feed(Broker, &Message::on(7, 10).delivered("e", 1));
         assert_eq!(gate.sent_to(Client).is_empty(), is_skipped, "{bits}");

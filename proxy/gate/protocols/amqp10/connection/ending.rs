@@ -74,6 +74,7 @@ impl EndHandler for Connection {
             has_open_jobs: self.any_session(Session::has_open_jobs),
             is_worker: self.shared.job_supply == JobSupply::Withheld
                 || self.any_session(Session::has_worker),
+            may_share_queue: false,
             is_within_message: sessions.any(|(_, session)| session.is_within_message(Side::Client)),
             may_get_jobs: self.sides.broker.layer != Layer::Closed
                 && self.any_session(Session::may_get_jobs),
