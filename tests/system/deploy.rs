@@ -137,6 +137,17 @@ fn every_complete_manifest_keeps_the_state_in_a_folder_of_the_brokers_volume() {
     }
 }
 
+/// Bitnami's image sets the administrator's password only if a new volume has nothing but `lost+found`.
+#[test]
+fn the_state_leaves_a_new_volume_empty_for_bitnamis_image() {
+    let mount = "{name: data, mountPath: /state, subPath: lost+found/sizegate}";
+    let addition = include_str!("../../proxy/deploy/charts/additions/bitnami-state.yaml");
+    assert!(addition.contains(mount), "{addition}");
+    let page = include_str!("../../docs/integrations/kubernetes.md");
+    let row = page.lines().find(|it| it.contains("bitnami-state.yaml"));
+    assert!(row.unwrap().contains(mount), "{row:?}");
+}
+
 /// Each container of the manifests, the snippets, the component and the manual, with its file and name.
 fn containers() -> Vec<(String, Value)> {
     let script = format!("{TESTS}/clients/scripts/containers.py");

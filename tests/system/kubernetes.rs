@@ -66,7 +66,11 @@ fn bitnamis_recipe_limits_tls_and_still_demands_certificates() {
     Pod {
         broker: "rabbitmq",
         after: &[AMQP_TLS, CLIENT_CERTIFICATES],
-        recipes: &[&[BITNAMI, "charts/additions/bitnami-tls.yaml"]],
+        recipes: &[&[
+            BITNAMI,
+            "charts/additions/bitnami-tls.yaml",
+            "charts/additions/bitnami-state.yaml",
+        ]],
         limited: &["amqp 5672 secret", "amqps 5671 alice.crt secret"],
         rejected: &["amqps 5671 secret", "amqps 5671 stranger.crt secret"],
         ..Pod::default()

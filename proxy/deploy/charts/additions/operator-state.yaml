@@ -6,4 +6,5 @@ sizegate:
   volumeMounts:
     # The operator creates this volume for the broker's data. sizegate sees only a folder of its own there.
     # For a chart or another operator, write the name that `kubectl describe pod` shows for the broker's volume.
+    # For Bitnami's chart, use bitnami-state.yaml instead, because this folder would leave the password at `guest`.
     - {name: persistence, mountPath: /state, subPath: sizegate}

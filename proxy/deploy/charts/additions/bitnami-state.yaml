@@ -1,0 +1,9 @@
+# Lets ../rabbitmq-bitnami.yaml keep the observed sizes when a pod is deleted; see docs/reference/state.md.
+# Append each part to the setting of the same name in the sidecar's container.
+sizegate:
+  args:
+    - --state-dir=/state
+  volumeMounts:
+    # The chart creates this volume for the broker's data. Keep the folder below lost+found: Bitnami's image sets
+    # the administrator's password only if a new volume has nothing else. Otherwise that password is `guest`.
+    - {name: data, mountPath: /state, subPath: lost+found/sizegate}
