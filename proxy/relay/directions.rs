@@ -135,6 +135,13 @@ impl<S: Socket> Directions<S> {
         self.of(side).source().abandon();
     }
 
+    /// Whether a part of the client's next frame has arrived. TLS shows no byte of a record until it is complete.
+    pub(super) fn is_client_within_frame(&mut self) -> bool {
+        let records = self.sockets.client.as_mut().and_then(Socket::records);
+        records.is_some_and(|records| records.unfinished() > 0)
+            || !self.forwarders.client.is_quiet()
+    }
+
     /// Whether the client has ever sent a message.
     pub(super) fn has_published(&self) -> bool {
         self.has_published

@@ -106,17 +106,23 @@ impl Linger {
     }
 
     /// A broker that is no longer read cannot complete its close, and keeps the client's exclusive queues meanwhile.
-    /// That is worth `--linger` only if a reset could destroy messages or acknowledgements.
+    /// That is worth `--linger` only if a reset could destroy bytes that would have arrived directly.
     fn check_stopped_broker<S: Socket>(
         &mut self,
         cx: &mut Context<'_>,
         parts: &mut ConnectionParts<'_, S>,
         now: Instant,
     ) {
-        if !self.is_done_with_broker(parts.closing, parts.directions)
-            || parts.directions.has_published()
-            || parts.gate.drop_facts().is_acknowledging
-        {
+        if !self.is_done_with_broker(parts.closing, parts.directions) {
+            return;
+        }
+
+        // Directly, a client that leaves deliveries unread resets its broker. But a backlog has only just been sent.
+        let pacer = parts.directions.pacer().as_ref();
+        let is_like_one_socket =
+            parts.closing.is_ended_by_client() && !pacer.is_some_and(|pacer| pacer.is_behind());
+        let may_lose = parts.directions.has_published() || parts.gate.drop_facts().may_acknowledge;
+        if may_lose && !is_like_one_socket {
             return;
         }
 

@@ -3,6 +3,9 @@
 //! A broker closes a client's old connection at its next login, and drops what it has not read from it. So before it
 //! dials, a login waits while the old connection has bytes on their way, for at most [`MAX_WAIT`].
 //!
+//! Only bytes that sizegate can see count, and the rest of a begun message. Waiting for a silence would collect the
+//! logins of several devices with one id and release them together, so that each cuts off the one before it.
+//!
 //! Anybody can send a name. So until the broker has accepted a connection, it replaces no entry of an accepted one, and
 //! delays only logins with its own address and password. Those have to wait, because some clients publish and leave
 //! without reading the CONNACK.
@@ -34,11 +37,6 @@ pub(super) struct Takeover {
     client: LoginKey,
     /// When the client's bytes were last forwarded or answered; none before the first turn with a broker.
     last_forwarded: Option<Instant>,
-    /// Whether that time is the one of the CONNACK, which shows that the broker is reading.
-    is_answered: bool,
-    /// Whether it has waited so long that the logins of its client are queueing up. It then gives way at its CONNACK,
-    /// because at [`MAX_WAIT`] they would overtake each other.
-    is_late: bool,
 }
 
 impl Takeover {
@@ -60,8 +58,7 @@ impl Takeover {
         let (registration, unaccepted) = registry.register(claim, password, task);
 
         // The wait is a part of `--connect-timeout`, and must leave time for the dial.
-        let began = Instant::now();
-        let deadline = began + MAX_WAIT.min(shared.flags.connect_timeout / 2);
+        let deadline = Instant::now() + MAX_WAIT.min(shared.flags.connect_timeout / 2);
         for release in [unaccepted, registration.ask(client)].into_iter().flatten() {
             record.reached(Milestone::AwaitingOldConnection, Some(gate));
             // Most logins do not wait, so their task reserves no space for the timers.
@@ -83,8 +80,6 @@ impl Takeover {
             registration,
             client,
             last_forwarded: None,
-            is_answered: false,
-            is_late: began.elapsed() > 2 * MIN_SILENCE,
         })
     }
 
@@ -99,11 +94,9 @@ impl Takeover {
         if !self.is_accepted() && parts.gate.info().standing == Standing::Accepted {
             self.registration.move_to(self.client);
             self.last_forwarded = Some(now);
-            self.is_answered = true;
         }
         if parts.directions.of(Side::Client).carried() > 0 || self.last_forwarded.is_none() {
             self.last_forwarded = Some(now);
-            self.is_answered = false;
         }
         if self.registration.is_awaited() {
             self.answer_logins(cx, parts, now);
@@ -142,7 +135,12 @@ impl Takeover {
     }
 
     /// Whether a takeover could cost bytes of the client now.
-    fn has_bytes_under_way<S: Socket>(&self, parts: &ConnectionParts<'_, S>, now: Instant) -> bool {
+    fn has_bytes_under_way<S: Socket>(
+        &self,
+        parts: &mut ConnectionParts<'_, S>,
+        now: Instant,
+    ) -> bool {
+        let is_within_message = parts.directions.is_client_within_frame();
         let ConnectionParts {
             closing,
             directions,
@@ -168,16 +166,19 @@ impl Takeover {
             return true;
         }
 
-        // Further bytes may be in the network, or in the broker's socket. Some systems report only zeros.
+        // The rest of a message may be in the network, unless the link is dead. Some systems report only zeros.
         let status = client.status();
         let silence = MIN_SILENCE + 2 * status.round_trip;
-        let read_time = match (self.is_answered, self.is_late) {
-            (false, _) => silence,
-            (true, false) => READ_TIME,
-            (true, true) => Duration::ZERO,
+        if is_within_message && status.received > 0 && status.since_data < silence {
+            return true;
+        }
+
+        // The last bytes may be in the broker's socket. A broker reads them only after it has accepted the login.
+        let read_time = match self.is_accepted() {
+            true => READ_TIME,
+            false => silence,
         };
-        status.received > 0 && status.since_data < silence
-            || now < self.last_forwarded.unwrap_or(now) + read_time
+        now < self.last_forwarded.unwrap_or(now) + read_time
     }
 }
 
@@ -190,9 +191,9 @@ pub(super) async fn drain_grace(shared: &Relay) {
 
 /// The longest wait of a login. A twin with the same id may never stop sending.
 const MAX_WAIT: Duration = Duration::from_secs(2);
-/// After this and two round trips, no further bytes are expected. Linux resends a lost segment after about 200 ms.
+/// After this and two round trips, the rest of a message is no longer expected. Linux resends a lost segment after about 200 ms.
 const MIN_SILENCE: Duration = Duration::from_millis(250);
-/// The time for the few bytes that were sent with a CONNECT.
+/// The time for the broker to read the last bytes.
 const READ_TIME: Duration = Duration::from_millis(40);
 /// The time between two looks at the sockets while a login waits.
 const LOOK_PAUSE: Duration = Duration::from_millis(20);

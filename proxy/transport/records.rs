@@ -77,7 +77,7 @@ impl Records {
     }
 
     /// The bytes that the current record is known to lack.
-    fn unfinished(&self) -> usize {
+    pub(crate) fn unfinished(&self) -> usize {
         match usize::from(self.header_len) {
             0 => self.body_left.into(),
             read => HEADER_LEN - read,

@@ -66,8 +66,10 @@ impl GateInfo<'_> {
 pub struct DropFacts {
     /// Whether the gate has handed out its last bytes for the client, although it may still await the broker's close.
     pub has_finished_output: bool,
-    /// Whether the client acknowledges deliveries.
-    pub is_acknowledging: bool,
+    /// Whether the broker is read on, however many deliveries are lost. It would otherwise miss the client's last bytes.
+    pub reads_broker_to_the_end: bool,
+    /// Whether the client acknowledges deliveries, or sends bytes whose meaning is unknown.
+    pub may_acknowledge: bool,
     /// A number that changes with each delivery that the broker does not take back; none if any delivery may be one.
     pub settled_deliveries: Option<u16>,
     /// Whether the client has selected confirms, so that it takes no dropped message for a success.

@@ -34,6 +34,8 @@ pub enum ShutdownCommand<'a> {
 pub struct ConsumerStatus {
     /// Whether the client is known to hold a delivery that it has not acknowledged.
     pub has_open_jobs: bool,
+    /// Whether it has ever got such deliveries, or has asked for some.
+    pub has_had_jobs: bool,
     /// Whether the client holds or expects jobs from a queue that is not known to end with the connection.
     pub is_worker: bool,
     /// Whether it has consumed a queue whose jobs return only if another connection consumes it too.

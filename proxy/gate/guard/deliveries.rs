@@ -3,35 +3,18 @@
 //! Dropping a job at the end of the connection costs no message. The relay then reads on to the broker's close, behind
 //! which the jobs of a worker return.
 
-use crate::contract::DropFacts;
-
-/// The kinds of deliveries on one connection.
+/// The kinds of deliveries on one AMQP connection.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct DeliveryKinds {
-    is_acknowledging: bool,
-    /// Whether `settled` counts all deliveries that a drop would lose.
-    is_counting: bool,
+    has_jobs: bool,
     settled: u16,
 }
 
 impl DeliveryKinds {
-    /// Records that the client acknowledges deliveries.
-    #[inline]
-    pub(crate) fn acknowledges(&mut self) {
-        self.is_acknowledging = true;
-    }
-
-    /// From now on, only the deliveries of [`DeliveryKinds::add_settled`] can be lost.
-    #[inline]
-    pub(crate) fn begin_counting(&mut self) {
-        self.is_counting = true;
-    }
-
     /// Records deliveries that await an acknowledgement.
     #[inline]
     pub(crate) fn add_jobs(&mut self) {
-        self.acknowledges();
-        self.begin_counting();
+        self.has_jobs = true;
     }
 
     /// Records a delivery that the broker forgets when it sends it.
@@ -40,12 +23,13 @@ impl DeliveryKinds {
         self.settled = self.settled.wrapping_add(1);
     }
 
-    /// Their part of the facts.
-    pub(crate) fn facts(self) -> DropFacts {
-        DropFacts {
-            is_acknowledging: self.is_acknowledging,
-            settled_deliveries: self.is_counting.then_some(self.settled),
-            ..DropFacts::default()
-        }
+    /// Whether the client has ever got jobs, or has asked for some.
+    pub(crate) fn has_jobs(self) -> bool {
+        self.has_jobs
+    }
+
+    /// See [`DropFacts::settled_deliveries`](crate::contract::DropFacts::settled_deliveries).
+    pub(crate) fn settled(self) -> Option<u16> {
+        self.has_jobs.then_some(self.settled)
     }
 }

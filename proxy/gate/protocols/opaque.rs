@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use super::Settings;
-use crate::contract::{Ending, Reason, Recorder, RelayGate, ShutdownCommand, Side, Step};
+use crate::contract::{
+    DropFacts, Ending, Reason, Recorder, RelayGate, ShutdownCommand, Side, Step,
+};
 
 /// Forwards everything unread (`--on-unknown forward`).
 #[derive(Debug, Default)]
@@ -45,6 +47,13 @@ impl RelayGate for Opaque {
                 self.ending = Some(Ending::ours(Reason::UnknownProtocol));
             }
             self.settings = Some(settings);
+        }
+    }
+
+    fn drop_facts(&self) -> DropFacts {
+        DropFacts {
+            may_acknowledge: true,
+            ..DropFacts::default()
         }
     }
 

@@ -27,6 +27,8 @@ pub(crate) trait EndHandler {
     /// Why a frame is not allowed.
     type Fault;
 
+    const READS_BROKER_TO_THE_END: bool = false;
+
     /// Handles a frame that is not allowed: the connection is then closed, or forwarded unread.
     fn malformed(&mut self, from: Side, fault: Self::Fault);
 

@@ -138,11 +138,11 @@ impl<P: FrameHandler> RelayGate for P {
         let largest = from_client.map_or(0, |leftovers| leftovers.largest_message());
         let is_allowed = |limits: &Limits| limits.allow_anywhere(Direction::ToBroker, largest);
 
-        let deliveries = guard.deliveries.facts();
         DropFacts {
             has_finished_output: drops_deliveries && !self.has_frames_for(Side::Client),
-            is_acknowledging: deliveries.is_acknowledging || guard.is_unread(),
-            settled_deliveries: deliveries.settled_deliveries.filter(|_| !guard.is_unread()),
+            reads_broker_to_the_end: P::READS_BROKER_TO_THE_END,
+            may_acknowledge: guard.deliveries.has_jobs() || guard.is_unread(),
+            settled_deliveries: guard.deliveries.settled().filter(|_| !guard.is_unread()),
             awaits_confirms: self.awaits_confirms(),
             largest_oversized: match guard.limits().is_some_and(is_allowed) {
                 true => 0,
@@ -185,7 +185,10 @@ impl<P: FrameHandler> RelayGate for P {
     }
 
     fn consumer_status(&self) -> ConsumerStatus {
-        EndHandler::consumer_status(self)
+        ConsumerStatus {
+            has_had_jobs: self.guard().deliveries.has_jobs(),
+            ..EndHandler::consumer_status(self)
+        }
     }
 
     fn consumed_queues(&self) -> ConsumedQueues {

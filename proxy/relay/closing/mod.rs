@@ -290,6 +290,13 @@ impl Closing {
         self.has_left(Side::Broker) && first.or(self.ending().side) == Some(Side::Broker)
     }
 
+    /// Whether the client has ended the connection by itself, and its last byte has been read.
+    pub(super) fn is_ended_by_client(&self) -> bool {
+        let Ending { side, reason } = self.ending();
+        let is_refusal = matches!(reason, Reason::Oversize | Reason::Malformed);
+        self.is_exhausted(Side::Client) && side == Some(Side::Client) && !is_refusal
+    }
+
     /// The kind of end, as far as it matters to a client that keeps sending.
     pub(super) fn cause(&self, gate: &dyn RelayGate) -> EndCause {
         match self.ending().reason {
@@ -373,8 +380,13 @@ impl Closing {
     /// A broker that does not read misses the end, and would deliver its whole queue. A full socket stops it too, and
     /// unlike a reset, that leaves it `--linger` to read the client's last bytes.
     fn deliveries_lost(&mut self, gate: &dyn RelayGate) {
+        let facts = gate.drop_facts();
+        if facts.reads_broker_to_the_end {
+            return;
+        }
+
         // Dropped jobs return to their queue, and do so sooner if the broker can complete its close.
-        if let Some(settled) = gate.drop_facts().settled_deliveries
+        if let Some(settled) = facts.settled_deliveries
             && settled == *self.settled_deliveries.get_or_insert(settled)
         {
             return;

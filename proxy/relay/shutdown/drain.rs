@@ -21,10 +21,16 @@ use crate::cli::DrainJobs;
 ///                           +--a worker--------------+--> AwaitsUpload --nothing in flight---+
 ///
 /// --drain-jobs wait, and jobs that cannot return because their queue ends with the connection:
-///     Idle --its timer--> Due --no job--> end
-///      ^                   | a job
-///      +--no job left-- AwaitsJobs
+///     Idle --its timer--> Due --no job--> end <--no job-- ResultDue
+///                          | a job                         | a job    ^
+///                          v                               |          | its timer
+///                      AwaitsJobs <------------------------+          |
+///                          |   ^ a further job of a temporary queue   |
+///                          |   +--------------+                       |
+///                          +--no job left--> AwaitsResult ------------+
 /// ```
+///
+/// A consumer of a temporary queue may be between two jobs when it is `Due`, so it then goes to `AwaitsResult` too.
 ///
 /// No wait lasts beyond the drain's last end, except a worker's upload, the backlog of a delayed client, and
 /// [`Situation::overtime`].
@@ -40,6 +46,10 @@ pub(super) enum Drain {
     Due,
     /// The client finishes its jobs first.
     AwaitsJobs,
+    /// The client has no job, but may still send a result, or get its next job.
+    AwaitsResult,
+    /// That wait is over.
+    ResultDue,
     /// The worker gets no further job, but its messages are still on their way to the broker.
     AwaitsUpload,
 }
@@ -66,8 +76,8 @@ pub(super) enum DrainStep {
     WaitUntil(Instant),
     /// Send the client no further job, and move the timer to this time.
     WithholdJobsUntil(Instant),
-    /// The last job is done. Skip further jobs, and let the timer fire after [`result_wait`] at the latest.
-    AwaitResult { is_overtime: bool },
+    /// The last job is done. Skip further jobs, and move the timer to the end of [`result_wait`], or to `latest`.
+    AwaitResult { latest: Instant, is_overtime: bool },
     /// End the connection between two frames, and abort it if it is still open at this time.
     End { abort_at: Instant },
     /// End the connection in that way, but hold its close until all deliveries have stopped, or until `close_by`.
@@ -86,6 +96,14 @@ impl Drain {
         }
     }
 
+    /// Records that the connection's timer has fired.
+    pub(super) fn set_due(&mut self) {
+        *self = match self {
+            Self::AwaitsResult => Self::ResultDue,
+            _ => Self::Due,
+        };
+    }
+
     /// The next step, if there is one. `has_backlog` tells whether a delayed client has sent more since its last call.
     pub(super) fn next(
         &mut self,
@@ -98,11 +116,14 @@ impl Drain {
             Self::AwaitsUpload if situation.is_uploading => return None,
             Self::AwaitsJobs if situation.returns_jobs() => situation.try_to_end(has_backlog),
             Self::AwaitsJobs if situation.consumers.has_open_jobs => return None,
-            Self::AwaitsJobs => {
-                let is_overtime = situation.now >= situation.last_end;
-                (Self::Idle, DrainStep::AwaitResult { is_overtime })
+            Self::AwaitsJobs => situation.await_result(),
+            // Its queue would be deleted with a backlog, so the timer must not end it between two later jobs.
+            Self::AwaitsResult if situation.holds_temporary_job() => {
+                situation.try_to_end(has_backlog)
             }
-            Self::WatchesForJobs | Self::AwaitsUpload | Self::Due => {
+            Self::AwaitsResult => return None,
+            Self::Due if situation.may_be_between_jobs() => situation.await_result(),
+            Self::WatchesForJobs | Self::AwaitsUpload | Self::Due | Self::ResultDue => {
                 situation.try_to_end(has_backlog)
             }
         };
@@ -115,6 +136,26 @@ impl Situation {
     /// Whether the client is a worker whose jobs should go back to the broker.
     fn returns_jobs(&self) -> bool {
         self.jobs == DrainJobs::Return && self.consumers.is_worker
+    }
+
+    /// Whether the client holds a job whose queue may end with the connection.
+    fn holds_temporary_job(&self) -> bool {
+        self.consumers.has_open_jobs && !self.consumers.is_worker
+    }
+
+    /// Whether the next job of such a queue may be on its way, and there is time left for it.
+    fn may_be_between_jobs(&self) -> bool {
+        let consumers = self.consumers;
+        let is_idle = consumers.has_had_jobs && !consumers.has_open_jobs;
+        is_idle && !consumers.is_worker && self.now < self.last_end
+    }
+
+    fn await_result(&self) -> (Drain, DrainStep) {
+        let step = DrainStep::AwaitResult {
+            latest: self.last_end + self.overtime(),
+            is_overtime: self.now >= self.last_end,
+        };
+        (Drain::AwaitsResult, step)
     }
 
     fn try_to_end(&self, has_backlog: impl FnOnce() -> bool) -> (Drain, DrainStep) {
@@ -221,7 +262,12 @@ mod tests {
         };
         let wait = |millis| Some(WaitUntil(at(millis)));
         let withhold = |millis| Some(WithholdJobsUntil(at(millis)));
-        let result = |is_overtime| Some(AwaitResult { is_overtime });
+        let result = |millis, is_overtime| {
+            Some(AwaitResult {
+                latest: at(millis),
+                is_overtime,
+            })
+        };
         #[rustfmt::skip]
         let table = [
             (Return, Drain::begin(Return), 0, "upload", WatchesForJobs, None),
@@ -246,11 +292,16 @@ mod tests {
             (Return, Due, 1, "temporary", AwaitsJobs, wait(25_000)),
             (Return, AwaitsJobs, 2, "temporary", AwaitsJobs, None),
             (Return, AwaitsJobs, 2, "job", Idle, stop(2_002, 30_000)),
-            (Return, AwaitsJobs, 2, "", Idle, result(false)),
+            (Return, AwaitsJobs, 2, "", AwaitsResult, result(25_000, false)),
+            (Return, AwaitsResult, 3, "idle", AwaitsResult, None),
+            (Return, AwaitsResult, 3, "temporary", AwaitsJobs, wait(25_000)),
+            (Return, ResultDue, 502, "idle", Idle, end(30_000)),
+            (Return, Due, 1, "idle", AwaitsResult, result(25_000, false)),
+            (Return, Due, 25_000, "idle", Idle, end(30_000)),
             (Return, Due, 25_000, "temporary", Idle, end(30_000)),
             (Return, Due, 25_000, "temporary shared", AwaitsJobs, wait(27_500)),
-            (Return, AwaitsJobs, 24_999, "shared", Idle, result(false)),
-            (Return, AwaitsJobs, 25_000, "shared", Idle, result(true)),
+            (Return, AwaitsJobs, 24_999, "shared", AwaitsResult, result(27_500, false)),
+            (Return, AwaitsJobs, 25_000, "shared", AwaitsResult, result(27_500, true)),
             (Return, Due, 27_500, "temporary shared", Idle, end(30_000)),
             (Return, Due, 0, "temporary shared quick", Idle, end(1_000)),
             (Wait, Due, 25_000, "job shared", Idle, end(30_000)),
@@ -259,7 +310,10 @@ mod tests {
             (Wait, Due, 1, "backlog", Idle, wait(301)),
             (Wait, Due, 1, "job upload", AwaitsJobs, wait(25_000)),
             (Wait, AwaitsJobs, 2, "job", AwaitsJobs, None),
-            (Wait, AwaitsJobs, 2, "", Idle, result(false)),
+            (Wait, AwaitsJobs, 2, "", AwaitsResult, result(25_000, false)),
+            (Wait, AwaitsResult, 3, "job", AwaitsResult, None),
+            (Wait, ResultDue, 502, "job", AwaitsJobs, wait(25_000)),
+            (Wait, Due, 1, "consumer idle", Idle, end(30_000)),
             (Wait, Due, 25_000, "job", Idle, end(30_000)),
         ];
         for (jobs, before, now, facts, after, expected) in table {
@@ -276,6 +330,7 @@ mod tests {
                 linger: Duration::from_secs(linger),
                 consumers: ConsumerStatus {
                     has_open_jobs: facts.contains("job") || facts.contains("temporary"),
+                    has_had_jobs: facts.contains("idle"),
                     is_worker: facts.contains("job") || facts.contains("consumer"),
                     may_share_queue: facts.contains("shared"),
                     stops_in_silence: facts.contains("silent"),

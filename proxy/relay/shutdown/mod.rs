@@ -54,7 +54,7 @@ impl Shutdown {
 
     /// Records that [`Deadline::DrainReached`] has passed.
     pub(super) fn set_due(&mut self) {
-        self.drain = Drain::Due;
+        self.drain.set_due();
     }
 
     /// Whether the close to the broker waits for other workers, so that `--linger` must not begin.
@@ -80,7 +80,10 @@ impl Shutdown {
                 parts.gate.shut_down(ShutdownCommand::WithholdJobs);
                 parts.timers.set(Deadline::DrainReached, Some(time));
             }
-            DrainStep::AwaitResult { is_overtime } => {
+            DrainStep::AwaitResult {
+                latest,
+                is_overtime,
+            } => {
                 parts.gate.shut_down(match is_overtime {
                     true => ShutdownCommand::SkipPossibleJobs,
                     false => ShutdownCommand::SkipFurtherJobs,
@@ -88,8 +91,8 @@ impl Shutdown {
 
                 let client = parts.directions.socket(Side::Client);
                 let round_trip = client.map_or(Duration::ZERO, |socket| socket.status().round_trip);
-                let time = Instant::now() + result_wait(round_trip);
-                parts.timers.set_at_latest(Deadline::DrainReached, time);
+                let time = latest.min(Instant::now() + result_wait(round_trip));
+                parts.timers.set(Deadline::DrainReached, Some(time));
             }
             DrainStep::End { abort_at } => end(&mut parts, abort_at),
             DrainStep::EndWorker { close_by, abort_at } => {

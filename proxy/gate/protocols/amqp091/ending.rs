@@ -89,7 +89,7 @@ impl EndHandler for Connection {
             is_within_message: states().any(|state| state.contents.client.may_arrive()),
             may_get_jobs: self.may_get_jobs(),
             may_return_jobs: self.has_skipped_job || !is_jobless,
-            stops_in_silence: false,
+            ..ConsumerStatus::default()
         }
     }
 

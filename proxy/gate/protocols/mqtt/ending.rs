@@ -11,6 +11,9 @@ use crate::walk::{EndHandler, FrameHandler};
 impl EndHandler for Connection {
     type Fault = Fault;
 
+    /// RabbitMQ reads a client's last packets, and its end, only after it has written all deliveries.
+    const READS_BROKER_TO_THE_END: bool = true;
+
     fn malformed(&mut self, side: Side, fault: Fault) {
         if !self.tolerate(side, fault.to_string()) {
             let why = (MALFORMED_PACKET, fault.to_string());

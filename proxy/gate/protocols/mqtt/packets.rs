@@ -182,13 +182,7 @@ impl Connection {
             P::Subscribe | P::Unsubscribe | P::Auth => {
                 self.longest_request = self.longest_request.max(len as u32)
             }
-            P::Puback | P::Pubrec => self.guard.deliveries.acknowledges(),
-            P::Disconnect => {
-                // The client gives up its deliveries at QoS 0, and RabbitMQ reads its last packets only after it has
-                // written all of those.
-                self.guard.deliveries.begin_counting();
-                self.disconnected(Side::Client, disconnect_reason(reason));
-            }
+            P::Disconnect => self.disconnected(Side::Client, disconnect_reason(reason)),
             _ => {}
         }
 

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use super::super::relay::spawn_relay;
 use super::dial::BrokerPort;
-use super::network::SimSocket;
+use super::network::{SimEnd, SimSocket};
 use super::scene::{Dial, Scene, Transport};
 use super::seeds;
 use super::stream::Io;
@@ -132,6 +132,12 @@ impl Puppet {
 
     pub(super) fn is_reset(&self) -> bool {
         self.socket.with(|end| end.reset.is_some())
+    }
+
+    /// Whether a write has failed, or it has read up to the end of the stream.
+    pub(super) fn has_seen_the_end(&self) -> bool {
+        let is_at_end = |end: &mut SimEnd| end.unread.is_empty() && end.fin.or(end.reset).is_some();
+        self.has_failed_to_write || self.reads && self.socket.with(is_at_end)
     }
 
     fn write(&mut self) {

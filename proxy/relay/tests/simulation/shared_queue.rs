@@ -1,4 +1,4 @@
-//! A drain of a busy consumer with a prefetch of 1, whose auto-delete queue other workers may share.
+//! A drain of a busy consumer with a prefetch of 1, whose queue ends with its last consumer.
 
 use support::amqp091::{ack, deliver, long, method, short};
 use support::{From, greeting};
@@ -8,6 +8,8 @@ use super::line::{BROKER_IS_UP, Line, TICK};
 use super::scene::Transport;
 
 const DRAIN: Duration = Duration::from_secs(25);
+const EXCLUSIVE: u8 = 0x04;
+const AUTO_DELETE: u8 = 0x08;
 
 #[tokio::test(start_paused = true)]
 async fn a_busy_consumer_works_until_the_timeout_and_finishes_its_last_job() {
@@ -17,27 +19,36 @@ async fn a_busy_consumer_works_until_the_timeout_and_finishes_its_last_job() {
     }
 }
 
+/// The broker needs a moment for the next job, so the timers of the drain fire between two jobs sooner or later.
+#[tokio::test(start_paused = true)]
+async fn short_jobs_of_a_temporary_queue_continue_until_the_timeout() {
+    let drain = Duration::from_secs(6);
+    for bits in [EXCLUSIVE, AUTO_DELETE] {
+        for pause in (1..6).map(|ticks| ticks * TICK) {
+            let shared = Setting::default().shared();
+            let mut line = consumer(&shared, bits).await;
+            // A younger connection makes the consumer's turn come before the timeout.
+            let _younger = consumer(&shared, bits).await;
+
+            shared.services.lifecycle.begin_drain(drain);
+            let began = Instant::now();
+            let mut tag = 1;
+            while line.client.has_heard(&deliver(tag)) {
+                line.client.heard.clear();
+                line.play(&[(From::Client, ack(tag, false))]).await;
+                line.run(pause).await;
+                tag += 1;
+                line.play(&[(From::Broker, deliver(tag))]).await;
+            }
+            assert!(began.elapsed() >= drain, "{pause:?}: {:?}", began.elapsed());
+        }
+    }
+}
+
 /// How long the consumer gets jobs. Fails unless the broker gets the acknowledgement of each one.
 async fn time_at_work(job: Duration) -> Duration {
     let shared = Setting::default().shared();
-    let mut line = Line::relayed(&shared, Transport::Tcp, BROKER_IS_UP).await;
-    let (queue, auto_delete, no_table) = (&short("jobs"), 0x08, &long(b""));
-    let mut steps = greeting("amqp091");
-    // The answer counts another consumer, which may have left since.
-    steps.extend([
-        (
-            From::Client,
-            method(1, (50, 10), &[&[0, 0], queue, &[auto_delete], no_table]),
-        ),
-        (From::Broker, method(1, (50, 11), &[queue, &[0; 7], &[1]])),
-        (
-            From::Client,
-            method(1, (60, 20), &[&[0, 0], queue, &short("c"), &[0], no_table]),
-        ),
-        (From::Broker, method(1, (60, 21), &[&short("c")])),
-        (From::Broker, deliver(1)),
-    ]);
-    line.play(&steps).await;
+    let mut line = consumer(&shared, AUTO_DELETE).await;
 
     shared.services.lifecycle.begin_drain(DRAIN);
     let began = Instant::now();
@@ -55,4 +66,27 @@ async fn time_at_work(job: Duration) -> Duration {
         line.play(&[(From::Broker, deliver(tag))]).await;
     }
     began.elapsed()
+}
+
+/// A consumer that has declared its queue with these bits, and holds its first job.
+async fn consumer(shared: &Arc<Relay>, bits: u8) -> Line {
+    let mut line = Line::relayed(shared, Transport::Tcp, BROKER_IS_UP).await;
+    let (queue, no_table) = (&short("jobs"), &long(b""));
+    let mut steps = greeting("amqp091");
+    // The answer counts another consumer, which may have left since.
+    steps.extend([
+        (
+            From::Client,
+            method(1, (50, 10), &[&[0, 0], queue, &[bits], no_table]),
+        ),
+        (From::Broker, method(1, (50, 11), &[queue, &[0; 7], &[1]])),
+        (
+            From::Client,
+            method(1, (60, 20), &[&[0, 0], queue, &short("c"), &[0], no_table]),
+        ),
+        (From::Broker, method(1, (60, 21), &[&short("c")])),
+        (From::Broker, deliver(1)),
+    ]);
+    line.play(&steps).await;
+    line
 }

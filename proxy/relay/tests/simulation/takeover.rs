@@ -29,11 +29,23 @@ async fn a_login_waits_until_the_broker_has_closed_the_old_connection() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_login_waits_for_a_silence_of_the_old_connection() {
+async fn a_login_waits_only_a_moment_after_a_whole_message() {
     let mut site = Site::start().await;
     site.old.client.send(SMALL);
     let waited = site.log_in(&DEVICE).await.as_millis();
-    assert!((250..300).contains(&waited), "{waited} ms");
+    assert!((40..80).contains(&waited), "{waited} ms");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_login_waits_for_the_rest_of_a_message_until_its_link_seems_dead() {
+    for transport in [Transport::Tcp, Transport::Tls, Transport::WebSocket] {
+        let mut site = Site::with(Setting::default().shared(), transport, &DEVICE).await;
+        site.old.client.send(&support::message("mqtt", 0, 400));
+        // With TLS, that cuts the only record.
+        site.old.client.socket.with(|end| end.unsent.truncate(200));
+        let waited = site.log_in(&DEVICE).await.as_millis();
+        assert!((250..300).contains(&waited), "{transport:?}: {waited} ms");
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -154,19 +166,6 @@ async fn a_login_that_has_waited_passes_little_of_that_on() {
 
     site.old = second;
     assert!(site.log_in(&DEVICE).await < SECOND / 10);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_login_that_has_waited_long_gives_way_at_its_connack() {
-    let mut site = Site::start().await;
-    site.stall();
-    let mut second = site.connect(&DEVICE, BROKER_IS_UP).await;
-    site.wait(&mut second, 3 * SECOND).await.unwrap();
-    second.broker.send(CONNACK_V5);
-    second.run(2 * TICK).await;
-
-    site.old = second;
-    assert!(site.log_in(&DEVICE).await < AT_ONCE);
 }
 
 /// A sizegate with one connection that its broker has accepted, and that has been silent for a second.

@@ -74,13 +74,13 @@ impl EndHandler for Connection {
             has_open_jobs: self.any_session(Session::has_open_jobs),
             is_worker: self.shared.job_supply == JobSupply::Withheld
                 || self.any_session(Session::has_worker),
-            may_share_queue: false,
             is_within_message: sessions.any(|(_, session)| session.is_within_message(Side::Client)),
             may_get_jobs: self.sides.broker.layer != Layer::Closed
                 && self.any_session(Session::may_get_jobs),
             may_return_jobs: self.sides.broker.close != Close::Held
                 || self.any_session(Session::may_return_jobs),
             stops_in_silence: self.guard.broker().ignores_echo(),
+            ..ConsumerStatus::default()
         }
     }
 
