@@ -174,12 +174,16 @@ impl<S: Socket> Directions<S> {
         awaits_batch
     }
 
+    /// Records whether the client has sent a message in this turn so far.
+    #[inline]
+    pub(super) fn record_publishing(&mut self, meter: &Meter) {
+        let [[allowed, _denied, would_deny], _] = meter.messages;
+        self.has_published |= allowed > 0 || would_deny > 0;
+    }
+
     /// Lets the buffers follow the sizes of the messages that this turn has finished.
     #[inline]
     pub(super) fn record_messages(&mut self, meter: &Meter) {
-        let [[allowed, _denied, would_deny], _] = meter.messages;
-        self.has_published |= allowed > 0 || would_deny > 0;
-
         let counts = meter.sizes.iter().zip(&meter.messages);
         for (from, (sizes, verdicts)) in SIDES.into_iter().zip(counts) {
             // A message over its limit is counted at its head, so no receiver has taken it.

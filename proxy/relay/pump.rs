@@ -364,6 +364,7 @@ impl<S: Socket> Pump<S> {
                 closing,
                 memory: &mut self.rest.for_turn(self.shared.memory()),
             });
+            self.directions.record_publishing(meter);
             if let Some(fault) = self.report_faults() {
                 return Err(fault);
             }

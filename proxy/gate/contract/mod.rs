@@ -31,7 +31,7 @@ pub(crate) use pacing::QuotaNames;
 pub use pacing::{FrameKind, FrameRole, Outline, Standing};
 pub(crate) use recorder::{ControlExcess, Recorder};
 pub(crate) use relay_gate::RelayGate;
-pub(crate) use shutdown::{ConsumedQueues, ConsumerStatus, QueueId, ShutdownCommand};
+pub(crate) use shutdown::{ConsumedQueues, ConsumerStatus, JobScope, QueueId, ShutdownCommand};
 pub(crate) use step::SIDES;
 pub use step::{Ending, PeerClose, PerSide, Phase, Reason, Side, Step};
 

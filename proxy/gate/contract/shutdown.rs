@@ -6,7 +6,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 ///
 /// ```text
 /// any client:          Drain
-/// jobs are finished:   SkipFurtherJobs or SkipPossibleJobs, Drain
+/// jobs are finished:   SkipJobs, Drain
 /// jobs are returned:   WatchForWorkers, WithholdJobs, Drain, CancelIfShared, ReturnJobs
 /// ```
 pub enum ShutdownCommand<'a> {
@@ -17,9 +17,7 @@ pub enum ShutdownCommand<'a> {
     CancelIfShared(&'a mut dyn FnMut(QueueId) -> bool),
     /// The client has no open job. Where the protocol allows it, a worker is sent no further job, because that would
     /// run twice. The broker takes such jobs back at the close.
-    SkipFurtherJobs,
-    /// The client has no open job, and `--drain-timeout` is over. So jobs are skipped even if it only may be a worker.
-    SkipPossibleJobs,
+    SkipJobs(JobScope),
     /// The client is sent no further job, and the broker is asked to deliver none. The close will wait for `ReturnJobs`.
     WithholdJobs,
     /// Ends the connection between two frames. The client is sent no close, because many clients do not reconnect
@@ -27,6 +25,15 @@ pub enum ShutdownCommand<'a> {
     Drain,
     /// Sends the close that has waited. The broker then takes all open jobs back.
     ReturnJobs,
+}
+
+/// The queues whose consumer counts as a worker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum JobScope {
+    /// Those that outlast the connection.
+    Lasting,
+    /// Also those whose jobs return only if another connection consumes them too.
+    AlsoShareable,
 }
 
 /// What a shutdown may have to wait for. The default is that of a protocol without jobs.

@@ -32,7 +32,8 @@ use self::deliveries::DeliveryKinds;
 pub(crate) use self::escalation::{Circumstances, Escalation};
 pub(crate) use self::events::EventQueue;
 pub(crate) use self::excess::{Excess, size_exceeded};
-pub(crate) use self::job_supply::{JobSupply, StopScope};
+use self::job_supply::JobSupply;
+pub(crate) use self::job_supply::StopScope;
 pub(crate) use self::keep_alive::KeepAlive;
 pub(crate) use self::login::Login;
 use self::login::LoginState;
@@ -67,6 +68,7 @@ pub(crate) struct Guard {
     library: Option<Box<Library>>,
     pub(crate) sockets: SocketFacts,
     pub(crate) deliveries: DeliveryKinds,
+    pub(crate) job_supply: JobSupply,
     /// The broker of an AMQP 1.0 connection. For RabbitMQ, `$cbs` and the like are ordinary queues.
     broker: BrokerKind,
     /// Whether the broker has called itself RabbitMQ, so that this is more than an assumption.
@@ -130,6 +132,7 @@ impl Guard {
             library: None,
             sockets,
             deliveries: DeliveryKinds::default(),
+            job_supply: JobSupply::default(),
             broker: BrokerKind::default(),
             has_met_rabbitmq: false,
             reading: Reading::Frames,

@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use gate::internal::ConsumerStatus;
+use gate::internal::{ConsumerStatus, JobScope};
 use tokio::time::Instant;
 
 use crate::cli::DrainJobs;
@@ -67,6 +67,8 @@ pub(super) struct Situation {
     pub(super) consumers: ConsumerStatus,
     /// Whether the client is within a message, or has sent bytes that wait for the broker.
     pub(super) is_uploading: bool,
+    /// Whether the client has ever sent a message.
+    pub(super) has_published: bool,
 }
 
 /// What the shutdown has to do.
@@ -77,7 +79,7 @@ pub(super) enum DrainStep {
     /// Send the client no further job, and move the timer to this time.
     WithholdJobsUntil(Instant),
     /// The last job is done. Skip further jobs, and move the timer to the end of [`result_wait`], or to `latest`.
-    AwaitResult { latest: Instant, is_overtime: bool },
+    AwaitResult { latest: Instant, scope: JobScope },
     /// End the connection between two frames, and abort it if it is still open at this time.
     End { abort_at: Instant },
     /// End the connection in that way, but hold its close until all deliveries have stopped, or until `close_by`.
@@ -151,11 +153,17 @@ impl Situation {
     }
 
     fn await_result(&self) -> (Drain, DrainStep) {
-        let step = DrainStep::AwaitResult {
-            latest: self.last_end + self.overtime(),
-            is_overtime: self.now >= self.last_end,
+        // A shareable queue may have only this consumer, whose skipped jobs would be deleted with it. So it counts only
+        // for a client that publishes results, or when no time is left for another job.
+        let scope = match self.has_published || self.now >= self.last_end {
+            true => JobScope::AlsoShareable,
+            false => JobScope::Lasting,
         };
-        (Drain::AwaitsResult, step)
+        let latest = self.last_end + self.overtime();
+        (
+            Drain::AwaitsResult,
+            DrainStep::AwaitResult { latest, scope },
+        )
     }
 
     fn try_to_end(&self, has_backlog: impl FnOnce() -> bool) -> (Drain, DrainStep) {
@@ -242,6 +250,7 @@ mod tests {
     use super::Drain::*;
     use super::DrainJobs::{Return, Wait};
     use super::DrainStep::*;
+    use super::JobScope::{AlsoShareable, Lasting};
     use super::*;
 
     /// The drain lasts 25 s, and `--linger` 5 s. A quick one has 0 s and 1 s. Waking a crowd takes 4 s.
@@ -262,10 +271,10 @@ mod tests {
         };
         let wait = |millis| Some(WaitUntil(at(millis)));
         let withhold = |millis| Some(WithholdJobsUntil(at(millis)));
-        let result = |millis, is_overtime| {
+        let result = |millis, scope| {
             Some(AwaitResult {
                 latest: at(millis),
-                is_overtime,
+                scope,
             })
         };
         #[rustfmt::skip]
@@ -292,16 +301,17 @@ mod tests {
             (Return, Due, 1, "temporary", AwaitsJobs, wait(25_000)),
             (Return, AwaitsJobs, 2, "temporary", AwaitsJobs, None),
             (Return, AwaitsJobs, 2, "job", Idle, stop(2_002, 30_000)),
-            (Return, AwaitsJobs, 2, "", AwaitsResult, result(25_000, false)),
+            (Return, AwaitsJobs, 2, "", AwaitsResult, result(25_000, Lasting)),
             (Return, AwaitsResult, 3, "idle", AwaitsResult, None),
             (Return, AwaitsResult, 3, "temporary", AwaitsJobs, wait(25_000)),
             (Return, ResultDue, 502, "idle", Idle, end(30_000)),
-            (Return, Due, 1, "idle", AwaitsResult, result(25_000, false)),
+            (Return, Due, 1, "idle", AwaitsResult, result(25_000, Lasting)),
             (Return, Due, 25_000, "idle", Idle, end(30_000)),
             (Return, Due, 25_000, "temporary", Idle, end(30_000)),
             (Return, Due, 25_000, "temporary shared", AwaitsJobs, wait(27_500)),
-            (Return, AwaitsJobs, 24_999, "shared", AwaitsResult, result(27_500, false)),
-            (Return, AwaitsJobs, 25_000, "shared", AwaitsResult, result(27_500, true)),
+            (Return, AwaitsJobs, 24_999, "shared", AwaitsResult, result(27_500, Lasting)),
+            (Return, AwaitsJobs, 2, "shared publisher", AwaitsResult, result(27_500, AlsoShareable)),
+            (Return, AwaitsJobs, 25_000, "shared", AwaitsResult, result(27_500, AlsoShareable)),
             (Return, Due, 27_500, "temporary shared", Idle, end(30_000)),
             (Return, Due, 0, "temporary shared quick", Idle, end(1_000)),
             (Wait, Due, 25_000, "job shared", Idle, end(30_000)),
@@ -310,7 +320,7 @@ mod tests {
             (Wait, Due, 1, "backlog", Idle, wait(301)),
             (Wait, Due, 1, "job upload", AwaitsJobs, wait(25_000)),
             (Wait, AwaitsJobs, 2, "job", AwaitsJobs, None),
-            (Wait, AwaitsJobs, 2, "", AwaitsResult, result(25_000, false)),
+            (Wait, AwaitsJobs, 2, "", AwaitsResult, result(25_000, Lasting)),
             (Wait, AwaitsResult, 3, "job", AwaitsResult, None),
             (Wait, ResultDue, 502, "job", AwaitsJobs, wait(25_000)),
             (Wait, Due, 1, "consumer idle", Idle, end(30_000)),
@@ -337,6 +347,7 @@ mod tests {
                     ..ConsumerStatus::default()
                 },
                 is_uploading: facts.contains("upload"),
+                has_published: facts.contains("publisher"),
             };
             let mut drain = before;
             let step = drain.next(&situation, || facts.contains("backlog"));

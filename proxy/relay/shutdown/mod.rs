@@ -80,14 +80,8 @@ impl Shutdown {
                 parts.gate.shut_down(ShutdownCommand::WithholdJobs);
                 parts.timers.set(Deadline::DrainReached, Some(time));
             }
-            DrainStep::AwaitResult {
-                latest,
-                is_overtime,
-            } => {
-                parts.gate.shut_down(match is_overtime {
-                    true => ShutdownCommand::SkipPossibleJobs,
-                    false => ShutdownCommand::SkipFurtherJobs,
-                });
+            DrainStep::AwaitResult { latest, scope } => {
+                parts.gate.shut_down(ShutdownCommand::SkipJobs(scope));
 
                 let client = parts.directions.socket(Side::Client);
                 let round_trip = client.map_or(Duration::ZERO, |socket| socket.status().round_trip);
@@ -110,6 +104,7 @@ impl Shutdown {
             return None;
         }
         let lifecycle = &parts.shared.services.lifecycle;
+        let has_published = parts.directions.has_published();
         let from_client = parts.directions.of(Side::Client);
         let consumers = parts.gate.consumer_status();
         let situation = Situation {
@@ -120,6 +115,7 @@ impl Shutdown {
             linger: parts.shared.flags.linger,
             consumers,
             is_uploading: !from_client.is_quiet() || consumers.is_within_message,
+            has_published,
         };
         self.drain.next(&situation, || from_client.has_backlog())
     }

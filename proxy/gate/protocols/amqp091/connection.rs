@@ -17,7 +17,7 @@ use super::streak::Streak;
 use super::temporary::TemporaryQueues;
 use super::texts::{CloseReason, RESOURCE_ERROR};
 use crate::contract::{Ceiling, Ending, PerSide, Reason, Recorder, Side, SocketFacts, Step};
-use crate::guard::{Grammar, Guard, JobSupply};
+use crate::guard::{Grammar, Guard};
 use crate::policy::{AddressSyntax, OnOversize};
 use crate::protocols::Opening;
 use crate::timer::{Timer, earliest};
@@ -44,8 +44,6 @@ pub(super) struct Connection {
     pub(super) watches_jobs: bool,
     /// Whether deliveries that need an acknowledgement are dropped, because the shutdown is about to close the connection.
     pub(super) skips_jobs: bool,
-    pub(super) has_skipped_job: bool,
-    pub(super) job_supply: JobSupply,
     /// The channels that sizegate has closed, and that the client will reopen without selecting confirms again. At
     /// most one entry for each channel number.
     pub(super) lost_confirms: BTreeSet<Channel>,
@@ -173,8 +171,6 @@ impl Connection {
             answers_broker: false,
             watches_jobs: false,
             skips_jobs: false,
-            has_skipped_job: false,
-            job_supply: JobSupply::Open,
             lost_confirms: BTreeSet::new(),
             streak: Streak::default(),
             address: Vec::new(),

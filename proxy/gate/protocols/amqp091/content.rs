@@ -104,7 +104,7 @@ impl Connection {
             if matches!(method, ContentMethod::GetOk(_)) {
                 state.consumers.get_answered();
             }
-            self.has_skipped_job = true;
+            self.guard.job_supply.job_skipped();
             return self.content_is_due(from, channel, Fate::Dropped(Box::default()), len);
         }
 

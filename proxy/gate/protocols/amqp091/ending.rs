@@ -6,12 +6,11 @@ use super::channel::{ChannelMode, Consumers};
 use super::channels::Channels;
 use super::connection::{Close, Connection, Layer, PendingClose};
 use super::stopping::HeldClose;
-use super::temporary::QueueKind;
 use super::texts::{ACCESS_REFUSED, CloseReason, FRAME_ERROR, REPLY_SUCCESS};
 use crate::contract::{
     ConsumedQueues, ConsumerStatus, Ending, PerSide, Reason, SIDES, ShutdownCommand, Side,
 };
-use crate::guard::{Breach, JobSupply};
+use crate::guard::Breach;
 use crate::timer::Timer;
 use crate::walk::{EndHandler, FrameHandler};
 
@@ -61,7 +60,7 @@ impl EndHandler for Connection {
     fn shut_down(&mut self, command: ShutdownCommand<'_>) {
         match command {
             ShutdownCommand::WatchForWorkers => {
-                self.job_supply = self.job_supply.max(JobSupply::Watched);
+                self.guard.job_supply.watch();
                 self.change_consumers(Consumers::defer_cancels);
             }
             ShutdownCommand::CancelIfShared(is_shared) => {
@@ -69,8 +68,7 @@ impl EndHandler for Connection {
                     self.resume_stop(channel);
                 }
             }
-            ShutdownCommand::SkipFurtherJobs => self.skip_further_jobs(),
-            ShutdownCommand::SkipPossibleJobs => self.skip_jobs_from(QueueKind::Shareable),
+            ShutdownCommand::SkipJobs(scope) => self.skip_jobs(scope),
             ShutdownCommand::WithholdJobs => self.withhold_jobs(),
             ShutdownCommand::Drain => {
                 self.leave(Ending::ours(Reason::Drain), "sizegate is shutting down")
@@ -88,7 +86,7 @@ impl EndHandler for Connection {
             may_share_queue: states().any(|state| state.queues.may_be_shared()),
             is_within_message: states().any(|state| state.contents.client.may_arrive()),
             may_get_jobs: self.may_get_jobs(),
-            may_return_jobs: self.has_skipped_job || !is_jobless,
+            may_return_jobs: self.guard.job_supply.has_skipped_job() || !is_jobless,
             ..ConsumerStatus::default()
         }
     }
@@ -204,8 +202,7 @@ impl Connection {
                 &mut frame,
             );
 
-            let ends_worker =
-                ending.reason == Reason::Drain && self.job_supply == JobSupply::Withheld;
+            let ends_worker = ending.reason == Reason::Drain && self.guard.job_supply.is_withheld();
             if ends_worker && self.stop_all_consumers() {
                 let channels = self.take_channels();
                 self.close = Close::Held(Box::new(HeldClose { frame, channels }));

@@ -15,7 +15,6 @@ use super::incoming::ContentMethod;
 use super::stopping::TX_COMMIT_OK;
 use super::temporary::QueueKind;
 use crate::contract::{BrokerLimit, LimitSign, QueueId, Recorder, Side};
-use crate::guard::JobSupply;
 use crate::quirks::rabbitmq::exceeded_size;
 use crate::walk::MAX_TO_SEND;
 
@@ -249,7 +248,7 @@ impl Connection {
                     Method::BasicGet(_) => state.consumers.poll(id),
                     _ => supply = Supply::LastingJobs(id()),
                 }
-                if self.job_supply != JobSupply::Open {
+                if !self.guard.job_supply.is_open() {
                     self.withhold_jobs();
                     return Err(Halt::drop(header.frame_len()));
                 }

@@ -11,8 +11,8 @@ use super::channel::{ChannelMode, ChannelState, Consumers};
 use super::channels::Channels;
 use super::connection::{Close, Connection};
 use super::temporary::QueueKind;
-use crate::contract::{Ending, Reason, Side};
-use crate::guard::{JobSupply, StopScope};
+use crate::contract::{Ending, JobScope, Reason, Side};
+use crate::guard::StopScope;
 
 pub(super) const TX_COMMIT_OK: MethodId = MethodId {
     class: 90,
@@ -46,7 +46,7 @@ impl Connection {
         let expects_jobs = !self.close.has_ended()
             && self.knows_consumers()
             && any_open(&self.channels, Consumers::expect_jobs);
-        self.job_supply == JobSupply::Withheld || holds_jobs || expects_jobs
+        self.guard.job_supply.is_withheld() || holds_jobs || expects_jobs
     }
 
     pub(super) fn may_get_jobs(&self) -> bool {
@@ -57,38 +57,33 @@ impl Connection {
             Close::Held(held) => any_open(&held.channels, Consumers::may_get_jobs),
             // Only the close can stop these consumers.
             Close::Ended(_) => {
-                self.job_supply == JobSupply::Withheld && self.sides.broker.owes_close_ok
+                self.guard.job_supply.is_withheld() && self.sides.broker.owes_close_ok
             }
         }
     }
 
     pub(super) fn withhold_jobs(&mut self) {
-        if self.job_supply != JobSupply::Withheld {
-            self.job_supply = JobSupply::Withheld;
-            self.skip_further_jobs();
+        if !self.guard.job_supply.is_withheld() {
+            self.guard.job_supply.withhold();
+            self.skip_jobs(JobScope::Lasting);
             self.cancel_consumers(StopScope::Jobs);
         }
     }
 
-    /// A shareable queue may have only this consumer, which would then lose its backlog. So it counts only for a
-    /// client that publishes results. The count of consumers in queue.declare-ok is no evidence, because they may have left.
-    pub(super) fn skip_further_jobs(&mut self) {
-        let has_published = self.channels.iter().any(|(_, state)| state.has_published);
-        self.skip_jobs_from(match has_published {
-            true => QueueKind::Shareable,
-            false => QueueKind::Lasting,
-        });
-    }
+    /// Skips all further jobs if the client consumes a queue within this scope.
+    pub(super) fn skip_jobs(&mut self, scope: JobScope) {
+        let least = match scope {
+            JobScope::Lasting => QueueKind::Lasting,
+            JobScope::AlsoShareable => QueueKind::Shareable,
+        };
 
-    /// Skips all further jobs if the client consumes a queue of this kind, or of a later one.
-    pub(super) fn skip_jobs_from(&mut self, least: QueueKind) {
         // A mere subscriber would lose its skipped events. A worker's are skipped with its jobs, because they would
         // keep it connected while it holds those jobs back.
         let mut channels = self.channels.iter();
         let works = channels.any(|(_, state)| state.queues.has_consumed(least));
         // Without its consumers, a delivery without acknowledgements would pass for a job, and be lost.
         self.skips_jobs |=
-            self.follows_consumers() && (works || self.job_supply == JobSupply::Withheld);
+            self.follows_consumers() && (works || self.guard.job_supply.is_withheld());
     }
 
     pub(super) fn return_jobs(&mut self) {
@@ -130,7 +125,7 @@ impl Connection {
                 true => self.return_jobs(),
                 false => self.sides.broker.stream.to_send.extend(frames),
             }
-        } else if self.job_supply == JobSupply::Withheld
+        } else if self.guard.job_supply.is_withheld()
             && !self.close.has_ended()
             && self.knows_consumers()
         {
@@ -189,7 +184,7 @@ impl Connection {
                 transaction.commit_ok();
                 self.resume_stop(channel);
             }
-            (Method::BasicDeliver(_), _) => self.has_skipped_job = true,
+            (Method::BasicDeliver(_), _) => self.guard.job_supply.job_skipped(),
             (Method::ConnectionClose(_), _) => self.return_jobs(),
             (Method::ChannelClose(_), _) => held.channels.remove(channel),
             _ => {}

@@ -45,6 +45,29 @@ async fn short_jobs_of_a_temporary_queue_continue_until_the_timeout() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_worker_that_has_published_on_a_closed_channel_gets_no_job_after_its_turn() {
+    use peers::amqp091::words::{Message, channel_open, channel_open_ok};
+    let shared = Setting::default().shared();
+    let mut line = consumer(&shared, AUTO_DELETE).await;
+    let _younger = consumer(&shared, AUTO_DELETE).await;
+    let close = method(2, (20, 40), &[&[0, 200], &short(""), &[0; 4]]);
+    line.play(&[
+        (From::Client, channel_open(2)),
+        (From::Broker, channel_open_ok(2)),
+        (From::Client, [Message::on(2, 10).publish(), close].concat()),
+        (From::Broker, method(2, (20, 41), &[])),
+    ])
+    .await;
+
+    shared.services.lifecycle.begin_drain(DRAIN);
+    line.run(DRAIN * 3 / 4).await;
+    line.play(&[(From::Client, ack(1, false)), (From::Broker, deliver(2))])
+        .await;
+    assert!(line.broker.has_heard(&ack(1, false)));
+    assert!(!line.client.has_heard(&deliver(2)));
+}
+
 /// How long the consumer gets jobs. Fails unless the broker gets the acknowledgement of each one.
 async fn time_at_work(job: Duration) -> Duration {
     let shared = Setting::default().shared();

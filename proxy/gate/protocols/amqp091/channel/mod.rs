@@ -49,7 +49,6 @@ pub(super) struct ChannelState {
     /// Which deliveries are acknowledged.
     pub(super) consumers: Consumers,
     pub(super) queues: ChannelQueues,
-    pub(super) has_published: bool,
 }
 
 /// What applies to the publishes of a channel.
@@ -106,7 +105,6 @@ impl ChannelState {
         method: &ContentMethod<'_>,
         follows_jobs: bool,
     ) -> bool {
-        self.has_published |= method.sender() == Side::Client;
         if let (ContentMethod::Publish(_), ChannelMode::Confirm(confirms)) =
             (method, &mut self.mode)
         {

@@ -1,6 +1,7 @@
 //! A shutdown cancels a worker's consumers, and holds the close that returns its jobs.
 
 use super::*;
+use crate::contract::JobScope;
 use crate::contract::ShutdownCommand;
 
 /// The shutdown has begun. The consumer `c` on channel 1 acknowledges, and `n` on channel 2 does not.
@@ -220,7 +221,8 @@ fn a_consumer_that_is_named_behind_an_unfinished_upload_is_stopped_by_the_close(
 fn a_worker_can_reject_its_open_job_but_not_a_skipped_one() {
     let mut gate = worker();
     gate.forwards(Broker, deliver(10, "c", 1));
-    gate.gate.shut_down(ShutdownCommand::SkipFurtherJobs);
+    gate.gate
+        .shut_down(ShutdownCommand::SkipJobs(JobScope::Lasting));
     gate.drops(Broker, deliver(10, "c", 2));
     gate.drops(Client, reject(1, 2));
     gate.forwards(Client, reject(1, 1));

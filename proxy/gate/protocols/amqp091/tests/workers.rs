@@ -1,6 +1,7 @@
 //! A client that publishes a result over the limit, on a channel on which it consumes.
 
 use super::*;
+use crate::contract::JobScope;
 use crate::contract::ShutdownCommand;
 use crate::internal::{MissedAnswer, Notice};
 
@@ -321,7 +322,8 @@ fn only_further_jobs_are_skipped_before_a_shutdown_and_none_is_acknowledged() {
             get(1, false),
         ];
         gate.forwards(Client, requests.concat());
-        gate.gate.shut_down(ShutdownCommand::SkipFurtherJobs);
+        gate.gate
+            .shut_down(ShutdownCommand::SkipJobs(JobScope::Lasting));
         let jobs = [deliver(10, "c", 1), Message::on(1, 10).got(2)].concat();
         let others = [deliver(10, "n", 3), method(1, (60, 11), &[])].concat();
         gate.converts(Broker, [jobs, others.clone()].concat(), others);
@@ -332,21 +334,20 @@ fn only_further_jobs_are_skipped_before_a_shutdown_and_none_is_acknowledged() {
 
 #[test]
 fn the_deliveries_of_a_temporary_queue_are_skipped_only_for_a_worker() {
-    use ShutdownCommand::{SkipFurtherJobs, SkipPossibleJobs};
+    use JobScope::{AlsoShareable, Lasting};
     let (exclusive, auto_delete) = (0x04, 0x08);
     let declare_other = method(1, (50, 10), &[b"\0\0\x04jobs", &[auto_delete], &[0; 4]]);
     #[rustfmt::skip]
     let table = [
-        (exclusive, heartbeat(), SkipFurtherJobs, false),
-        (exclusive, [declare_other, publish(10)].concat(), SkipPossibleJobs, false),
-        (exclusive | auto_delete, publish(10), SkipPossibleJobs, false),
-        (exclusive, worker("c"), SkipFurtherJobs, true),
-        (exclusive, get(1, false), SkipFurtherJobs, true),
-        (auto_delete, heartbeat(), SkipFurtherJobs, false),
-        (auto_delete, heartbeat(), SkipPossibleJobs, true),
-        (auto_delete, publish(10), SkipFurtherJobs, true),
+        (exclusive, heartbeat(), Lasting, false),
+        (exclusive, [declare_other, publish(10)].concat(), AlsoShareable, false),
+        (exclusive | auto_delete, publish(10), AlsoShareable, false),
+        (exclusive, worker("c"), Lasting, true),
+        (exclusive, get(1, false), Lasting, true),
+        (auto_delete, heartbeat(), Lasting, false),
+        (auto_delete, heartbeat(), AlsoShareable, true),
     ];
-    for (bits, other_work, command, is_skipped) in table {
+    for (bits, other_work, scope, is_skipped) in table {
         let mut gate = opened(Terms::DEFAULT);
         gate.forwards(Client, channel_open(7));
         gate.forwards(Broker, channel_open_ok(7));
@@ -359,7 +360,7 @@ fn the_deliveries_of_a_temporary_queue_are_skipped_only_for_a_worker() {
         let status = gate.gate.consumer_status();
         assert_eq!(status.may_share_queue, bits == auto_delete);
 
-        gate.gate.shut_down(command);
+        gate.gate.shut_down(ShutdownCommand::SkipJobs(scope));
         gate.feed(Broker, &Message::on(7, 10).delivered("e", 1));
         assert_eq!(gate.sent_to(Client).is_empty(), is_skipped, "{bits}");
     }

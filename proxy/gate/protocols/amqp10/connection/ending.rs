@@ -10,7 +10,7 @@ use super::super::refuse::{close, normal_close};
 use super::super::session::Session;
 use super::{Close, Connection, Layer};
 use crate::contract::{Ceiling, ConsumerStatus, Ending, Reason, ShutdownCommand, Side, Step};
-use crate::guard::{Breach, JobSupply, StopScope, size_exceeded};
+use crate::guard::{Breach, StopScope, size_exceeded};
 use crate::walk::{EndHandler, FrameHandler, Leftover, arrived};
 
 impl EndHandler for Connection {
@@ -52,19 +52,17 @@ impl EndHandler for Connection {
     fn shut_down(&mut self, command: ShutdownCommand<'_>) {
         match command {
             ShutdownCommand::WatchForWorkers => {
-                self.shared.job_supply = self.shared.job_supply.max(JobSupply::Watched);
+                self.guard.job_supply.watch();
                 self.mark_dynamic_links();
             }
             ShutdownCommand::WithholdJobs => {
-                self.shared.job_supply = JobSupply::Withheld;
+                self.guard.job_supply.withhold();
                 self.stop_links(StopScope::Jobs);
             }
             ShutdownCommand::Drain => self.drain(),
             ShutdownCommand::ReturnJobs => self.return_jobs(),
             // No stop is deferred, because a single active consumer stays active without credit.
-            ShutdownCommand::CancelIfShared(_)
-            | ShutdownCommand::SkipFurtherJobs
-            | ShutdownCommand::SkipPossibleJobs => {}
+            ShutdownCommand::CancelIfShared(_) | ShutdownCommand::SkipJobs(_) => {}
         }
     }
 
@@ -72,12 +70,12 @@ impl EndHandler for Connection {
         let mut sessions = self.sessions.iter();
         ConsumerStatus {
             has_open_jobs: self.any_session(Session::has_open_jobs),
-            is_worker: self.shared.job_supply == JobSupply::Withheld
-                || self.any_session(Session::has_worker),
+            is_worker: self.guard.job_supply.is_withheld() || self.any_session(Session::has_worker),
             is_within_message: sessions.any(|(_, session)| session.is_within_message(Side::Client)),
             may_get_jobs: self.sides.broker.layer != Layer::Closed
                 && self.any_session(Session::may_get_jobs),
             may_return_jobs: self.sides.broker.close != Close::Held
+                || self.guard.job_supply.has_skipped_job()
                 || self.any_session(Session::may_return_jobs),
             stops_in_silence: self.guard.broker().ignores_echo(),
             ..ConsumerStatus::default()
@@ -105,17 +103,14 @@ impl Connection {
         let is_open = self.ending.is_none()
             && !self.sides.broker.is_closed()
             && self.sides.broker.layer == Layer::Opened;
-        if is_open
-            && self.shared.job_supply == JobSupply::Withheld
-            && self.stop_links(StopScope::All)
-        {
+        if is_open && self.guard.job_supply.is_withheld() && self.stop_links(StopScope::All) {
             self.sides.broker.close = Close::Held;
         }
         self.end(Ending::ours(Reason::Drain), &[]);
     }
 
     fn return_jobs(&mut self) {
-        if matches!(self.sides.broker.close, Close::Held | Close::HeldWithJob) {
+        if self.sides.broker.close == Close::Held {
             self.sides.broker.close = Close::Sent;
             self.sides.broker.stream.to_send.extend(normal_close());
         }
@@ -230,9 +225,7 @@ impl Connection {
                     }
                 }
                 Ok(Parsed::Value(body)) if body.descriptor == Descriptor::Transfer => {
-                    if self.sides.broker.close == Close::Held {
-                        self.sides.broker.close = Close::HeldWithJob;
-                    }
+                    self.guard.job_supply.job_skipped();
                 }
                 Ok(Parsed::NeedMore(bytes)) => return Step::More(bytes),
                 Ok(Parsed::Value(_)) | Err(_) => {}

@@ -13,7 +13,6 @@ use super::super::store::{MAX_SESSIONS, SessionKey};
 use super::super::{Halt, unexpected};
 use super::{Connection, Layer, broker_limit};
 use crate::contract::{Ceiling, Meter, Notice, Recorder, Side};
-use crate::guard::JobSupply;
 use crate::policy::OnOversize;
 use crate::walk::{FrameHandler, arrived};
 
@@ -28,10 +27,7 @@ impl Connection {
         let is_open = [Side::Client, Side::Broker].map(|side| self.sides.of(side).layer);
         // Pre-settled deliveries, and all deliveries with `--on-oversize close`, have to be remembered.
         let is_remembered = self.shared.unsettles || self.guard.on_oversize() == OnOversize::Close;
-        if is_open != [Layer::Opened; 2]
-            || is_remembered
-            || self.shared.job_supply == JobSupply::Withheld
-        {
+        if is_open != [Layer::Opened; 2] || is_remembered || self.guard.job_supply.is_withheld() {
             return 0;
         }
 
@@ -161,7 +157,7 @@ impl Connection {
             }
             (Descriptor::Attach, Some(at)) => {
                 let next = self.with_session(at, |session, cx| session.attach(from, &body, cx));
-                if from == Side::Client && self.shared.job_supply == JobSupply::Watched {
+                if from == Side::Client && self.guard.job_supply.is_watched() {
                     self.mark_dynamic_links();
                 }
                 if from == Side::Broker
@@ -262,7 +258,7 @@ impl Connection {
 
         // A dropped delivery would leave a gap in the delivery-ids, so it waits for the close instead. But the
         // flow that lets the client's message continue may be behind it, and that message matters more.
-        if self.shared.job_supply == JobSupply::Withheld
+        if self.guard.job_supply.is_withheld()
             && self.sessions[at].begins_job(incoming)
             && !self
                 .sessions

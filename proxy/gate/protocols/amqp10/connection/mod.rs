@@ -25,7 +25,7 @@ use super::store::{MAX_SESSIONS, SessionKey, Store};
 use super::transactions::FailedTransactions;
 use super::{FollowUp, Halt};
 use crate::contract::{Ending, Meter, PerSide, Reason, Recorder, Side, SocketFacts, Step};
-use crate::guard::{Grammar, Guard, JobSupply};
+use crate::guard::{Grammar, Guard};
 use crate::policy::AddressSyntax;
 use crate::protocols::Opening;
 use crate::timer::earliest;
@@ -61,7 +61,6 @@ pub(super) struct Shared {
     pub(super) presettled: PresettledState,
     pub(super) transactions: FailedTransactions,
     pub(super) reports: Reports,
-    pub(super) job_supply: JobSupply,
     /// The bytes of settled deliveries that were dropped since the broker last answered a detach.
     pub(super) lost_after_detach: u32,
 }
@@ -85,9 +84,9 @@ struct Peer {
 /// The close that one side is sent. The close that it sends is [`Layer::Closed`].
 ///
 /// ```text
-/// Unsent --- a worker is drained ---> Held --- a job arrives ---> HeldWithJob
-///    |                                 |                              |
-///    +--- any other close ---> Sent <--+------- jobs return ----------+
+/// Unsent --- a worker is drained ---> Held
+///    |                                 | jobs return
+///    +--- any other close ---> Sent <--+
 /// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Close {
@@ -95,8 +94,6 @@ enum Close {
     Unsent,
     /// The broker's close waits for the other workers.
     Held,
-    /// A transfer was dropped meanwhile, so the close returns a job.
-    HeldWithJob,
     Sent,
 }
 

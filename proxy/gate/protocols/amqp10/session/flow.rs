@@ -13,7 +13,6 @@ use super::super::store::LinkKey;
 use super::super::translate::{Origin, Translator};
 use super::Session;
 use crate::contract::{Recorder, Side};
-use crate::guard::JobSupply;
 
 impl Session {
     /// A flow (AMQP 1.0 §2.5.6, §2.6.7).
@@ -24,7 +23,7 @@ impl Session {
         cx: &mut Context<'_>,
     ) -> Result<usize, Halt> {
         let flow = body.flow()?;
-        let hides_link = cx.shared.job_supply != JobSupply::Open && self.hides_link_of(from, &flow);
+        let hides_link = !cx.guard.job_supply.is_open() && self.hides_link_of(from, &flow);
         let sends = &mut self.deliveries.of_mut(from).window;
         sends.set_outgoing(flow.outgoing_window);
         let receives = &mut self.deliveries.of_mut(from.other()).window;
