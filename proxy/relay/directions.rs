@@ -16,11 +16,11 @@ use gate::internal::RelayGate;
 use gate::{Histogram, Meter, PerSide, Reason, Side};
 use tokio::time::Instant;
 
-use super::closing::Closing;
+use super::closing::{Closing, SocketView};
 use super::forwarder::{Awaited, Forwarder, Pacer, Round, Sockets, Source};
 use super::watch::DirectionSnapshot;
 use crate::memory::{Budget, BufferSizes, Memory};
-use crate::transport::{Socket, SocketOption};
+use crate::transport::{Socket, SocketOption, TcpStatus};
 
 /// Both directions. Each is named by the side that sends its bytes.
 pub(super) struct Directions<S: Socket> {
@@ -302,6 +302,16 @@ impl<S: Socket> Directions<S> {
             Side::Broker => (broker, client),
         };
         (self.forwarders.of_mut(from), Sockets { sender, receiver })
+    }
+}
+
+impl<S: Socket> SocketView for Directions<S> {
+    fn status(&self, side: Side) -> TcpStatus {
+        self.socket(side).map(Socket::status).unwrap_or_default()
+    }
+
+    fn is_reset(&self, side: Side) -> bool {
+        self.socket(side).and_then(Socket::disconnect_reason) == Some(Reason::Reset)
     }
 }
 

@@ -12,7 +12,6 @@ mod dial;
 mod directions;
 mod forwarder;
 mod handshake;
-mod linger;
 mod parts;
 mod pump;
 mod quota;

@@ -15,11 +15,10 @@ use gate::internal::{Recorder, RelayEvent, RelayGate};
 use gate::{Ending, Meter, PerSide, Phase, Reason, Side};
 use tokio::time::Instant;
 
-use super::closing::{Closing, ClosingEvent, StreamState};
+use super::closing::{Closing, ClosingEvent, LingerStep, StreamState, TurnFacts};
 use super::directions::{Directions, SIDES};
 use super::forwarder::{Consequence, Forwarder, Pacer, Round, Source};
 use super::handshake::Handshake;
-use super::linger::Linger;
 use super::parts::ConnectionParts;
 use super::record::ConnectionRecord;
 use super::shutdown::Shutdown;
@@ -44,8 +43,6 @@ pub(super) struct Pump<S: Socket> {
     /// None unless the connection is held up, or has borrowed memory.
     watch: Option<Box<Watch>>,
     rest: Rest,
-    /// None until the connection ends.
-    linger: Option<Box<Linger>>,
     /// None unless the next login of the client replaces this connection.
     takeover: Option<Takeover>,
     shutdown: Shutdown,
@@ -93,7 +90,6 @@ impl<S: Socket> Pump<S> {
             timers: Timers::default(),
             watch: None,
             rest: Rest::default(),
-            linger: None,
             takeover: None,
             shutdown: Shutdown::new(&shared.services.lifecycle, connection),
             handshake: Some(Box::new(handshake)),
@@ -199,12 +195,11 @@ impl<S: Socket> Pump<S> {
             self.directions.of(from).discard(&mut *self.gate);
         }
         let [mut lost, lost_received] = self.directions.both().map(Forwarder::lost);
-        lost += self.directions.unsent_to_broker(&self.closing);
+        lost += self.directions.unsent_to_broker(&self.closing) + self.closing.lost_after_close();
         let mut is_whole = self.closing.is_whole() || self.gate.info().phase == Phase::Unidentified;
         // A broker that is no longer read cannot answer its close.
-        if let Some(linger) = &self.linger {
-            is_whole |= linger.is_done_with_broker(&self.closing, &self.directions);
-        }
+        is_whole |=
+            self.closing.is_done_with_broker() && !self.directions.of(Side::Client).has_output();
 
         let ending = self.closing.ending();
         if let Some(pacer) = self.directions.pacer() {
@@ -324,7 +319,13 @@ impl<S: Socket> Pump<S> {
             self.timers.set_at_latest(Deadline::Batch, now + BATCH_WAIT);
         }
 
-        self.check_ends(cx, meter, now);
+        if self.closing.needs_looks() {
+            self.linger(cx, meter, now);
+            if self.closing.is_over() {
+                return Poll::Pending;
+            }
+        }
+        self.check_takeover(cx, now);
         self.check_timers(cx, now);
         Poll::Pending
     }
@@ -522,10 +523,6 @@ impl<S: Socket> Pump<S> {
     fn check_timers(&mut self, cx: &mut Context<'_>, now: Instant) {
         let tick = self.gate.next_tick(now.into_std());
         self.timers.set(Deadline::Gate, tick.map(Instant::from_std));
-        if self.closing.is_lingering() && !self.shutdown.holds_close() {
-            self.timers
-                .set_at_latest(Deadline::Linger, now + self.shared.flags.linger);
-        }
 
         if self.directions.need_watch() {
             let awaits = self.directions.both().map(Forwarder::awaits);
@@ -546,22 +543,10 @@ impl<S: Socket> Pump<S> {
         };
         match deadline {
             Deadline::DrainTimedOut => self.handle(ClosingEvent::DrainTimedOut),
-            Deadline::Linger => {
-                // The look starts the timer again if the last bytes of a peer are still moving.
-                self.look(now);
-                if self.timers.get(Deadline::Linger).is_none() {
-                    self.handle(ClosingEvent::LingerExpired);
-                }
-            }
             Deadline::Watch => self.look(now),
             Deadline::Gate => self.gate.tick(now.into_std()),
             // The next turn tries again.
-            Deadline::Quota
-            | Deadline::Rest
-            | Deadline::Unsent
-            | Deadline::Dismissal
-            | Deadline::Takeover
-            | Deadline::Trace => {}
+            Deadline::Quota | Deadline::Rest | Deadline::End | Deadline::Trace => {}
             Deadline::DrainReached => self.shutdown.set_due(),
             Deadline::Batch => self.directions.end_batches(),
         }
@@ -570,22 +555,64 @@ impl<S: Socket> Pump<S> {
         cx.waker().wake_by_ref();
     }
 
-    /// Looks after a connection that ends, or that a login is about to replace.
-    #[inline]
-    fn check_ends(&mut self, cx: &mut Context<'_>, meter: &Meter, now: Instant) {
-        let parts = &mut ConnectionParts {
-            shared: &self.shared,
-            gate: &mut *self.gate,
-            directions: &mut self.directions,
-            closing: &mut self.closing,
-            timers: &mut self.timers,
-        };
-
-        if parts.closing.is_finishing_frames() || parts.closing.is_lingering() {
-            let linger = self.linger.get_or_insert_with(|| Linger::new(now));
-            linger.end_turn(cx, parts, meter, now);
+    /// Carries out what is due for a connection that ends.
+    #[cold]
+    fn linger(&mut self, cx: &mut Context<'_>, meter: &Meter, now: Instant) {
+        // The last bytes of a peer may still be moving, which wakes no task.
+        if self.closing.is_linger_due(now) {
+            self.look(now);
         }
+
+        let turn = self.turn_facts(meter);
+        match self.closing.look(&turn, &self.directions, &*self.gate, now) {
+            LingerStep::Wait(None) => return,
+            LingerStep::Wait(Some(time)) => return self.timers.set_at_latest(Deadline::End, time),
+            LingerStep::BrokerHasReset => self.handle(BROKER_RESET),
+            LingerStep::ResetBroker => {
+                self.directions.reset_side(cx, Side::Broker);
+                self.handle(BROKER_RESET);
+            }
+            LingerStep::ResetClient { unsent } => {
+                self.directions.of(Side::Broker).lose(unsent);
+                self.directions.reset_side(cx, Side::Client);
+                self.handle(ClosingEvent::ClientDismissed);
+            }
+            LingerStep::Expired => self.handle(ClosingEvent::LingerExpired),
+        }
+
+        // The directions have to learn of the step, and another one may be due.
+        cx.waker().wake_by_ref();
+    }
+
+    fn turn_facts(&mut self, meter: &Meter) -> TurnFacts {
+        let [[allowed, _denied, would_deny], _] = meter.messages;
+        let [client, broker] = self.directions.both().map(Forwarder::has_output);
+        let has_published = self.directions.has_published();
+        let from_client = self.directions.of(Side::Client);
+        TurnFacts {
+            linger: self.shared.flags.linger,
+            holds_close: self.shutdown.holds_close(),
+            has_output: PerSide { client, broker },
+            received: from_client.source().received(),
+            dropped: from_client.dropped(),
+            carried: from_client.carried(),
+            has_carried_message: allowed + would_deny > 0,
+            has_published,
+            is_behind: from_client.pacer().as_deref().is_some_and(Pacer::is_behind),
+        }
+    }
+
+    /// Looks after a connection that a login may be about to replace.
+    #[inline]
+    fn check_takeover(&mut self, cx: &mut Context<'_>, now: Instant) {
         if let Some(takeover) = &mut self.takeover {
+            let parts = &mut ConnectionParts {
+                shared: &self.shared,
+                gate: &mut *self.gate,
+                directions: &mut self.directions,
+                closing: &mut self.closing,
+                timers: &mut self.timers,
+            };
             takeover.end_turn(cx, parts, now);
         }
     }
@@ -626,9 +653,8 @@ impl<S: Socket> Pump<S> {
             {
                 self.handle(ClosingEvent::PeerDisconnected(side, reason));
             }
-            if *findings.has_moved.of(side) && self.closing.is_delivering(side) {
-                self.timers
-                    .set(Deadline::Linger, Some(now + self.shared.flags.linger));
+            if *findings.has_moved.of(side) {
+                self.handle(ClosingEvent::Moved(side));
             }
         }
 
@@ -654,5 +680,6 @@ impl<S: Socket> Pump<S> {
     }
 }
 
+const BROKER_RESET: ClosingEvent = ClosingEvent::PeerDisconnected(Side::Broker, Reason::Reset);
 /// The longest wait for a batch of refused bytes. A sender may slow down, or give up its message.
 const BATCH_WAIT: Duration = Duration::from_millis(10);

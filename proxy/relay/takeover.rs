@@ -119,9 +119,7 @@ impl Takeover {
         if !self.has_bytes_under_way(parts, now) {
             return self.registration.give_way();
         }
-        parts
-            .timers
-            .set_at_latest(Deadline::Takeover, now + LOOK_PAUSE);
+        parts.timers.set_at_latest(Deadline::End, now + LOOK_PAUSE);
         self.registration.review_waiters();
 
         let awaits = parts.directions.of(Side::Client).awaits();

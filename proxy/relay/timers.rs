@@ -24,14 +24,8 @@ pub(super) enum Deadline {
     Rest,
     /// The sockets are looked at, because they would not wake the task.
     Watch,
-    /// The last bytes in the broker's socket are looked at, while the connection ends.
-    Unsent,
-    /// The client of an ending connection is looked at, and perhaps reset.
-    Dismissal,
-    /// The sockets are looked at, because the client's next login waits.
-    Takeover,
-    /// `--linger` has passed, and the sockets are closed.
-    Linger,
+    /// The sockets are looked at, because the connection ends, or because the client's next login waits.
+    End,
     /// The shutdown has no more time, and the sockets are closed.
     DrainTimedOut,
     /// A direction of a traced connection may have stalled.
@@ -117,17 +111,14 @@ impl Timers {
     }
 }
 
-const ALL: [Deadline; 12] = [
+const ALL: [Deadline; 9] = [
     Deadline::DrainReached,
     Deadline::Gate,
     Deadline::Quota,
     Deadline::Batch,
     Deadline::Rest,
     Deadline::Watch,
-    Deadline::Unsent,
-    Deadline::Dismissal,
-    Deadline::Takeover,
-    Deadline::Linger,
+    Deadline::End,
     Deadline::DrainTimedOut,
     Deadline::Trace,
 ];

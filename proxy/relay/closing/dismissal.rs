@@ -13,7 +13,7 @@ use crate::transport::TcpStatus;
 
 /// What a client has done since its connection began to end.
 #[derive(Debug)]
-pub(in crate::relay) struct Dismissal {
+pub(super) struct Dismissal {
     /// None while it has sent nothing.
     last_input: Option<Instant>,
     losses: Option<LossTimes>,
@@ -34,7 +34,7 @@ struct LossTimes {
 
 /// Why a connection ends. That decides how long its client may keep sending.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::relay) enum EndCause {
+pub(super) enum EndCause {
     /// The broker has ended its stream, and may still read.
     BrokerClosed,
     /// The broker's host has reset the connection, perhaps because of bytes that followed the broker's close.
@@ -59,15 +59,15 @@ impl EndCause {
 
 /// How far the last output for the client has come.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::relay) struct LastOutput {
+pub(super) struct LastOutput {
     /// Whether all of it is in the client's socket.
-    pub(in crate::relay) is_written: bool,
-    pub(in crate::relay) socket: TcpStatus,
+    pub(super) is_written: bool,
+    pub(super) socket: TcpStatus,
 }
 
 /// The result of [`Dismissal::look`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::relay) enum DismissalStep {
+pub(super) enum DismissalStep {
     Reset,
     LookAt(Instant),
     /// Only further bytes of the client can make a reset due.
@@ -75,7 +75,7 @@ pub(in crate::relay) enum DismissalStep {
 }
 
 impl Dismissal {
-    pub(in crate::relay) fn new(now: Instant) -> Self {
+    pub(super) fn new(now: Instant) -> Self {
         Self {
             last_input: None,
             losses: None,
@@ -85,11 +85,11 @@ impl Dismissal {
     }
 
     /// Records that the client has sent bytes of any kind.
-    pub(in crate::relay) fn input_arrived(&mut self, now: Instant) {
+    pub(super) fn input_arrived(&mut self, now: Instant) {
         self.last_input = Some(now);
     }
 
-    pub(in crate::relay) fn message_lost(&mut self, now: Instant) {
+    pub(super) fn message_lost(&mut self, now: Instant) {
         let losses = self.losses.get_or_insert(LossTimes {
             first: now,
             repeated: None,
@@ -101,7 +101,7 @@ impl Dismissal {
         }
     }
 
-    pub(in crate::relay) fn look(
+    pub(super) fn look(
         &mut self,
         cause: EndCause,
         output: LastOutput,

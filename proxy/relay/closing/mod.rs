@@ -4,18 +4,23 @@
 //! discarded for `--linger`. Then the sockets are closed. A socket closed with unread input would send a reset,
 //! which can destroy the last output. What the peers are sent is left to the gate.
 //!
-//! A sender takes discarded input for a success, so a peer that loses messages is stopped sooner. The broker is no
-//! longer read, and the client is reset when its [`Dismissal`] is due.
+//! A sender takes discarded input for a success, so a peer that loses messages is stopped sooner. An AMQP broker is no
+//! longer read, and the client is reset. `linger` has the times for that.
 //!
-//! The pump and the forwarders report [events](ClosingEvent), and the pump returns when [`Closing::is_over`].
+//! The pump and the forwarders report [events](ClosingEvent), and the pump returns when [`Closing::is_over`]. The file
+//! is long because each event is handled in one place.
 
 mod dismissal;
+mod linger;
 
 use gate::contract::Ceiling;
 use gate::internal::{RelayGate, ShutdownCommand};
 use gate::{Ending, PerSide, Phase, Reason, Side};
+use tokio::time::Instant;
 
-pub(super) use self::dismissal::{Dismissal, DismissalStep, EndCause, LastOutput};
+use self::dismissal::EndCause;
+use self::linger::{Linger, Look};
+pub(super) use self::linger::{LingerStep, SocketView, TurnFacts};
 
 /// How far a connection has ended.
 #[derive(Debug, Default)]
@@ -30,6 +35,12 @@ pub(super) struct Closing {
     discarded: u64,
     /// The gate's count of settled deliveries at the first [`ClosingEvent::DeliveriesLost`].
     settled_deliveries: Option<u16>,
+    /// Whether the broker is no longer read, so that it loses no further deliveries.
+    is_broker_stopped: bool,
+    /// Whether sizegate has reset the client, so that it loses no further messages.
+    is_client_dismissed: bool,
+    /// None until the first look.
+    linger: Option<Box<Linger>>,
 }
 
 /// The stage of a connection. It only moves to the right.
@@ -65,9 +76,6 @@ struct SideEnd {
     presence: PeerState,
     /// Whether its socket has been read to the end.
     is_exhausted: bool,
-    /// Whether sizegate has stopped it from losing further messages: a client by a reset, and a broker by no longer
-    /// reading from it.
-    is_stopped: bool,
 }
 
 /// The state of the bytes from one side. It only moves to the right.
@@ -134,6 +142,8 @@ pub(super) enum ClosingEvent {
     NothingInFlight,
     /// The shutdown has no more time.
     DrainTimedOut,
+    /// Bytes of a side have moved towards their receiver since the last check.
+    Moved(Side),
     /// `--linger` has passed without progress.
     LingerExpired,
     /// Both sockets have been reset for lack of memory.
@@ -154,7 +164,8 @@ impl Closing {
                 let is_open_client = side == Side::Client && self.stream(side) == StreamState::Open;
                 if is_open_client && gate.client_left() {
                     self.sides.client.stream = StreamState::Parting;
-                    if !self.sides.client.is_stopped {
+                    // sizegate's own reset must not shorten the time that a shutdown gives to a slow broker.
+                    if !self.is_client_dismissed {
                         self.advance_to(ClosingStage::Lingering);
                     }
                 } else {
@@ -177,7 +188,7 @@ impl Closing {
             ClosingEvent::Discarded(side, len) => self.discarded(side, len),
             ClosingEvent::DeliveriesLost => self.deliveries_lost(gate),
             ClosingEvent::ClientDismissed => {
-                self.sides.client.is_stopped = true;
+                self.is_client_dismissed = true;
                 self.sides.client.presence = PeerState::Unreachable;
             }
             ClosingEvent::Abandoned(ending) => self.abandoned(ending, gate),
@@ -202,6 +213,7 @@ impl Closing {
                 self.is_draining = true;
                 self.end_now(DRAINED, gate);
             }
+            ClosingEvent::Moved(from) => self.moved(from),
             ClosingEvent::LingerExpired => {
                 debug_assert!(self.is_lingering());
                 self.advance_to(ClosingStage::Over);
@@ -217,6 +229,8 @@ impl Closing {
         }
 
         self.end_useless_streams();
+
+        // Without unread input, closing the sockets sends no reset, so there is no reason to wait.
         if self.sides.client.is_exhausted && self.sides.broker.is_exhausted && self.is_whole() {
             self.advance_to(ClosingStage::Over);
         }
@@ -224,6 +238,48 @@ impl Closing {
         let is_open = |side| self.stream(side) == StreamState::Open && !self.has_left(side);
         debug_assert!(self.ending.is_some() || is_open(Side::Client) && is_open(Side::Broker));
         debug_assert!(!self.is_lingering() || self.ending.is_some());
+    }
+
+    /// What is due now. Call this at the end of each turn while [`Closing::needs_looks`].
+    pub(super) fn look(
+        &mut self,
+        turn: &TurnFacts,
+        sockets: &dyn SocketView,
+        gate: &dyn RelayGate,
+        now: Instant,
+    ) -> LingerStep {
+        let mut linger = self.linger.take().unwrap_or_else(|| Linger::new(now));
+        let step = linger.look(&Look {
+            closing: self,
+            gate,
+            turn,
+            sockets,
+            now,
+        });
+        self.linger = Some(linger);
+        step
+    }
+
+    #[inline]
+    pub(super) fn needs_looks(&self) -> bool {
+        self.stage >= ClosingStage::FinishingFrames
+    }
+
+    /// Whether the next look ends the connection, unless [`ClosingEvent::Moved`] comes first.
+    pub(super) fn is_linger_due(&self, now: Instant) -> bool {
+        let linger = self.linger.as_ref();
+        linger.is_some_and(|linger| linger.is_due(now))
+    }
+
+    /// Whether the broker is no longer read, and its socket was empty at the last look.
+    pub(super) fn is_done_with_broker(&self) -> bool {
+        let linger = self.linger.as_ref();
+        !self.discards(Side::Broker) && linger.is_some_and(|linger| linger.has_sent_all())
+    }
+
+    /// The client's bytes that were forwarded after the broker's close, and answered with a reset.
+    pub(super) fn lost_after_close(&self) -> u64 {
+        self.linger.as_ref().map_or(0, |linger| linger.lost())
     }
 
     /// Whether both peers are there and both streams are open. Each event that changes this records an ending.
@@ -280,7 +336,7 @@ impl Closing {
 
     /// Whether the input of a side is read after its stream has ended. A peer that has left sends nothing new.
     pub(super) fn discards(&self, from: Side) -> bool {
-        !self.sides.of(from).is_stopped || self.has_left(from)
+        from == Side::Client || !self.is_broker_stopped || self.has_left(from)
     }
 
     /// Whether the broker has ended the connection by itself.
@@ -291,14 +347,14 @@ impl Closing {
     }
 
     /// Whether the client has ended the connection by itself, and its last byte has been read.
-    pub(super) fn is_ended_by_client(&self) -> bool {
+    fn is_ended_by_client(&self) -> bool {
         let Ending { side, reason } = self.ending();
         let is_refusal = matches!(reason, Reason::Oversize | Reason::Malformed);
         self.is_exhausted(Side::Client) && side == Some(Side::Client) && !is_refusal
     }
 
     /// The kind of end, as far as it matters to a client that keeps sending.
-    pub(super) fn cause(&self, gate: &dyn RelayGate) -> EndCause {
+    fn cause(&self, gate: &dyn RelayGate) -> EndCause {
         match self.ending().reason {
             Reason::Closed | Reason::Reset | Reason::Tls if self.is_ended_by_broker(gate) => {
                 match self.is_unreachable(Side::Broker) {
@@ -319,15 +375,6 @@ impl Closing {
     #[inline]
     pub(super) fn is_lingering(&self) -> bool {
         self.stage >= ClosingStage::Lingering
-    }
-
-    /// Whether the last bytes of a peer that has left are still on their way. `--linger` then begins again
-    /// whenever their receiver reads.
-    pub(super) fn is_delivering(&self, from: Side) -> bool {
-        self.is_lingering()
-            && self.has_left(from)
-            && self.stream(from) < StreamState::Sent
-            && !self.is_unreachable(from.other())
     }
 
     /// Whether the sending side towards the receiver of a stream is to be shut. A half close is passed on at once;
@@ -354,7 +401,7 @@ impl Closing {
             // After such a half close, the client may still receive for as long as it likes.
             CLIENT_CLOSED => self.record(CLIENT_CLOSED, gate),
             // sizegate's own reset must not shorten the time that a shutdown gives to a slow broker.
-            _ if side == Side::Client && self.sides.client.is_stopped => {}
+            _ if side == Side::Client && self.is_client_dismissed => {}
             ending => self.linger(ending, gate),
         }
     }
@@ -364,6 +411,17 @@ impl Closing {
         let end = self.sides.of_mut(side);
         assert!(!end.is_exhausted, "a stream ends once");
         end.is_exhausted = true;
+    }
+
+    /// The last bytes of a peer that has left may take longer than `--linger`, as long as their receiver reads.
+    fn moved(&mut self, from: Side) {
+        let is_delivering = self.is_lingering()
+            && self.has_left(from)
+            && self.stream(from) < StreamState::Sent
+            && !self.is_unreachable(from.other());
+        if is_delivering && let Some(linger) = &mut self.linger {
+            linger.restart();
+        }
     }
 
     /// A client that never stops sending would otherwise be read at full speed for all of `--linger`.
@@ -397,7 +455,7 @@ impl Closing {
             self.gate_ends(ending, gate);
         }
 
-        self.sides.broker.is_stopped = true;
+        self.is_broker_stopped = true;
         self.end_stream(Side::Broker);
     }
 

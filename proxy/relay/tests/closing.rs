@@ -17,7 +17,7 @@ const OVERSIZE: Ending = Ending {
     reason: Reason::Oversize,
 };
 
-fn after(mut gate: FixedGate, events: &[ClosingEvent]) -> Closing {
+pub(super) fn after(mut gate: FixedGate, events: &[ClosingEvent]) -> Closing {
     let mut closing = Closing::default();
     for event in events {
         closing.handle(*event, &mut gate);

@@ -7,6 +7,7 @@ mod ends;
 mod faults;
 mod fixed_gate;
 mod greetings;
+mod linger;
 mod losses;
 mod outage;
 mod protocols;

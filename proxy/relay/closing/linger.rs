@@ -1,0 +1,320 @@
+//! The last seconds of an ending connection: when a peer is reset, and when `--linger` is over.
+//!
+//! The last events of a socket, such as an acknowledgement, wake no task. So the pump asks for a look at the end of
+//! each turn, and at the time that the last look has named. This file has no sockets and no clock.
+//!
+//! ```text
+//! the time     paused --the connection lingers--> running --`--linger` has passed--> Expired
+//!                 ^------- last bytes have moved -----+
+//!
+//! the broker   read --too many deliveries are lost--> unread --a reset destroys nothing--> grace --> ResetBroker
+//!
+//! the client   quiet --it sends--> sending --a message is lost--> losing --it has its last output--> ResetClient
+//! ```
+//!
+//! The three run side by side. `dismissal` has the times for the client.
+
+use std::time::Duration;
+
+use gate::internal::RelayGate;
+use gate::{PerSide, Side};
+use tokio::time::Instant;
+
+use super::dismissal::{Dismissal, DismissalStep, EndCause, LastOutput};
+use super::{Closing, StreamState};
+use crate::transport::TcpStatus;
+
+/// What the earlier turns of an ending connection have shown.
+#[derive(Debug)]
+pub(super) struct Linger {
+    /// When `--linger` is over; none while it is paused.
+    expiry: Option<Instant>,
+    broker: BrokerEnd,
+    client: ClientEnd,
+}
+
+#[derive(Debug, Default)]
+struct BrokerEnd {
+    /// The bytes in its socket at the last look.
+    unsent: u64,
+    /// When that number is fetched again; none for each turn.
+    next_look: Option<Instant>,
+    /// The end of its grace, once that has begun.
+    reset_at: Option<Instant>,
+}
+
+#[derive(Debug)]
+struct ClientEnd {
+    /// None in the first turn.
+    last_turn: Option<ClientTurn>,
+    /// The bytes of messages that were forwarded after the broker's close. Only a reset shows that they are lost.
+    in_doubt: Option<u64>,
+    /// Those for which a reset has shown that.
+    lost: u64,
+    dismissal: Dismissal,
+    /// When its socket is looked at again, unless it sends something first; none for each turn.
+    next_look: Option<Instant>,
+}
+
+/// The state of the client's stream at the end of a turn.
+#[derive(Clone, Copy, Debug)]
+struct ClientTurn {
+    received: u64,
+    dropped: u64,
+    cause: EndCause,
+}
+
+/// What the pump knows at the end of a turn, without a system call.
+#[derive(Clone, Debug, Default)]
+pub(in crate::relay) struct TurnFacts {
+    /// The value of `--linger`.
+    pub(in crate::relay) linger: Duration,
+    /// Whether the close to the broker waits for other workers.
+    pub(in crate::relay) holds_close: bool,
+    /// Whether bytes from a side have yet to reach the other side's socket.
+    pub(in crate::relay) has_output: PerSide<bool>,
+    /// All bytes of the client that were read.
+    pub(in crate::relay) received: u64,
+    /// All bytes of its messages that were dropped.
+    pub(in crate::relay) dropped: u64,
+    /// Its bytes that were forwarded in this turn.
+    pub(in crate::relay) carried: u64,
+    /// Whether those included a message.
+    pub(in crate::relay) has_carried_message: bool,
+    /// Whether it has ever sent a message.
+    pub(in crate::relay) has_published: bool,
+    /// Whether its last messages have waited for a rate.
+    pub(in crate::relay) is_behind: bool,
+}
+
+/// What takes a system call. A look asks only for what is due.
+pub(in crate::relay) trait SocketView {
+    /// Zeros if the side has no socket, or if the system does not tell.
+    fn status(&self, side: Side) -> TcpStatus;
+
+    fn is_reset(&self, side: Side) -> bool;
+}
+
+/// What the pump has to do after a look. It looks again after each step but the first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::relay) enum LingerStep {
+    /// Nothing until the next turn, or until this time.
+    Wait(Option<Instant>),
+    /// Report that the broker has reset the connection.
+    BrokerHasReset,
+    ResetBroker,
+    /// Reset the client, which loses the bytes that its socket has not sent.
+    ResetClient {
+        unsent: u64,
+    },
+    Expired,
+}
+
+/// All that one look can see.
+pub(super) struct Look<'a> {
+    pub(super) closing: &'a Closing,
+    pub(super) gate: &'a dyn RelayGate,
+    pub(super) turn: &'a TurnFacts,
+    pub(super) sockets: &'a dyn SocketView,
+    pub(super) now: Instant,
+}
+
+impl Linger {
+    pub(super) fn new(now: Instant) -> Box<Self> {
+        Box::new(Self {
+            expiry: None,
+            broker: BrokerEnd::default(),
+            client: ClientEnd {
+                last_turn: None,
+                in_doubt: None,
+                lost: 0,
+                dismissal: Dismissal::new(now),
+                next_look: None,
+            },
+        })
+    }
+
+    pub(super) fn look(&mut self, look: &Look<'_>) -> LingerStep {
+        for due in [&mut self.broker.next_look, &mut self.client.next_look] {
+            due.take_if(|due| *due <= look.now);
+        }
+
+        // A slow broker may need much longer than `--linger` for the bytes in its socket.
+        if self.broker.has_read_more(look) {
+            self.restart();
+        }
+
+        // The client's input has to be recorded in each turn, so its step comes first.
+        if let Some(step) = self.client.look(look) {
+            return step;
+        }
+        let grace_end = self.broker.grace_end(look);
+        if grace_end.is_some_and(|end| end <= look.now) {
+            return LingerStep::ResetBroker;
+        }
+        if self.is_due(look.now) {
+            return LingerStep::Expired;
+        }
+
+        // A held close has a bound of its own, and the broker needs all of `--linger` after it.
+        if look.closing.is_lingering() && !look.turn.holds_close {
+            self.expiry.get_or_insert(look.now + look.turn.linger);
+        }
+        let times = [
+            self.expiry,
+            grace_end,
+            self.broker.next_look,
+            self.client.next_look,
+        ];
+        LingerStep::Wait(times.into_iter().flatten().min())
+    }
+
+    /// Lets `--linger` begin again at the next look.
+    pub(super) fn restart(&mut self) {
+        self.expiry = None;
+    }
+
+    /// Whether `--linger` has passed.
+    pub(super) fn is_due(&self, now: Instant) -> bool {
+        self.expiry.is_some_and(|expiry| expiry <= now)
+    }
+
+    /// Whether the broker's socket was empty at the last look.
+    pub(super) fn has_sent_all(&self) -> bool {
+        self.broker.unsent == 0
+    }
+
+    /// The client's bytes that were forwarded, and that the broker has answered with a reset.
+    pub(super) fn lost(&self) -> u64 {
+        self.client.lost
+    }
+}
+
+impl BrokerEnd {
+    /// Whether the broker has taken bytes from its socket since the last look.
+    fn has_read_more(&mut self, look: &Look<'_>) -> bool {
+        if self.next_look.is_some() {
+            return false;
+        }
+
+        // A broker that has ended its stream keeps no connection open, whatever is left in its socket.
+        if look.closing.is_exhausted(Side::Broker) {
+            self.unsent = 0;
+            return false;
+        }
+
+        let unsent = look.sockets.status(Side::Broker).unsent;
+        self.next_look = (unsent > 0).then_some(look.now + UNSENT_PAUSE);
+        unsent < std::mem::replace(&mut self.unsent, unsent)
+    }
+
+    /// When the broker is to be reset; none if it is not.
+    ///
+    /// A broker that is no longer read cannot complete its close, and keeps the client's exclusive queues meanwhile.
+    /// That is worth `--linger` only if a reset could destroy bytes that would have arrived directly.
+    fn grace_end(&mut self, look: &Look<'_>) -> Option<Instant> {
+        let Look { closing, turn, .. } = look;
+        if closing.discards(Side::Broker) || turn.has_output.client || self.unsent > 0 {
+            return None;
+        }
+
+        // Directly, a client that leaves deliveries unread resets its broker. But a backlog has only just been sent.
+        let is_like_one_socket = closing.is_ended_by_client() && !turn.is_behind;
+        let may_lose = turn.has_published || look.gate.drop_facts().may_acknowledge;
+        if may_lose && !is_like_one_socket {
+            return None;
+        }
+
+        Some(*self.reset_at.get_or_insert(look.now + BROKER_GRACE))
+    }
+}
+
+impl ClientEnd {
+    fn look(&mut self, look: &Look<'_>) -> Option<LingerStep> {
+        // In a drain, frames in flight may finish before any end is recorded. A client that has left loses no more.
+        if look.closing.has_not_begun() || look.closing.has_left(Side::Client) {
+            self.next_look = None;
+            return None;
+        }
+
+        let cause = look.closing.cause(look.gate);
+        let has_input = self.record_input(cause, look);
+        let last_turn = self.last_turn.insert(ClientTurn {
+            received: look.turn.received,
+            dropped: look.turn.dropped,
+            cause,
+        });
+        if !has_input && self.next_look.is_some() {
+            return None;
+        }
+
+        // After the end of the broker's stream, no read shows its reset.
+        if cause == EndCause::BrokerClosed && look.sockets.is_reset(Side::Broker) {
+            last_turn.cause = EndCause::BrokerReset;
+            self.next_look = None;
+            return Some(LingerStep::BrokerHasReset);
+        }
+        if look.closing.is_unreachable(Side::Broker)
+            && let Some(bytes) = self.in_doubt.take()
+        {
+            self.lost += bytes;
+            self.dismissal.message_lost(look.now);
+        }
+
+        self.dismiss_if_due(cause, look)
+    }
+
+    /// Records what the client has sent in this turn, and returns whether it has sent anything.
+    fn record_input(&mut self, cause: EndCause, look: &Look<'_>) -> bool {
+        let turn = look.turn;
+        let last_cause = self.last_turn.map(|last| last.cause);
+        let has_dropped = turn.dropped > self.last_turn.map_or(0, |last| last.dropped);
+        let has_received = self
+            .last_turn
+            .is_some_and(|last| turn.received > last.received);
+        if !has_dropped && !has_received && turn.carried == 0 {
+            return false;
+        }
+        self.dismissal.input_arrived(look.now);
+
+        // The write that finds the reset drops whatever it carries, even an acknowledgement.
+        let has_found_reset = cause == EndCause::BrokerReset && last_cause != Some(cause);
+        if has_dropped && !has_found_reset {
+            self.dismissal.message_lost(look.now);
+        }
+
+        // A broker that has ended only its own stream may still read these messages.
+        if turn.has_carried_message && look.closing.has_left(Side::Broker) {
+            let bytes = self.in_doubt.get_or_insert(0);
+            // In the turn of its close, they may have arrived before it.
+            if last_cause == Some(EndCause::BrokerClosed) {
+                *bytes += turn.carried;
+            }
+        }
+        true
+    }
+
+    fn dismiss_if_due(&mut self, cause: EndCause, look: &Look<'_>) -> Option<LingerStep> {
+        // The broker's stream stays open while the gate waits for the answer to its close.
+        let is_written = look.closing.stream(Side::Broker) == StreamState::Sent
+            || look.gate.drop_facts().has_finished_output && !look.turn.has_output.broker;
+        let socket = look.sockets.status(Side::Client);
+
+        let output = LastOutput { is_written, socket };
+        match self.dismissal.look(cause, output, look.now) {
+            DismissalStep::AwaitInput => None,
+            DismissalStep::LookAt(time) => {
+                self.next_look = Some(self.next_look.map_or(time, |earlier| earlier.min(time)));
+                None
+            }
+            DismissalStep::Reset => Some(LingerStep::ResetClient {
+                unsent: socket.unsent,
+            }),
+        }
+    }
+}
+
+/// The time between two looks at the unsent bytes.
+const UNSENT_PAUSE: Duration = Duration::from_millis(100);
+/// Before its reset, the broker gets this moment for the client's other frames.
+const BROKER_GRACE: Duration = Duration::from_millis(100);
