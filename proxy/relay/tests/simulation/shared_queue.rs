@@ -27,18 +27,19 @@ async fn short_jobs_of_a_temporary_queue_continue_until_the_timeout() {
         for pause in (1..6).map(|ticks| ticks * TICK) {
             let shared = Setting::default().shared();
             let mut line = consumer(&shared, bits).await;
-            // A younger connection makes the consumer's turn come before the timeout.
-            let _younger = consumer(&shared, bits).await;
+            line.play(&[(From::Client, ack(1, false))]).await;
 
+            // Its turn comes at once, and finds it between two jobs.
             shared.services.lifecycle.begin_drain(drain);
             let began = Instant::now();
-            let mut tag = 1;
-            while line.client.has_heard(&deliver(tag)) {
+            for tag in 2.. {
                 line.client.heard.clear();
-                line.play(&[(From::Client, ack(tag, false))]).await;
                 line.run(pause).await;
-                tag += 1;
                 line.play(&[(From::Broker, deliver(tag))]).await;
+                if !line.client.has_heard(&deliver(tag)) {
+                    break;
+                }
+                line.play(&[(From::Client, ack(tag, false))]).await;
             }
             assert!(began.elapsed() >= drain, "{pause:?}: {:?}", began.elapsed());
         }
@@ -50,18 +51,20 @@ async fn a_worker_that_has_published_on_a_closed_channel_gets_no_job_after_its_t
     use peers::amqp091::words::{Message, channel_open, channel_open_ok};
     let shared = Setting::default().shared();
     let mut line = consumer(&shared, AUTO_DELETE).await;
-    let _younger = consumer(&shared, AUTO_DELETE).await;
     let close = method(2, (20, 40), &[&[0, 200], &short(""), &[0; 4]]);
     line.play(&[
         (From::Client, channel_open(2)),
         (From::Broker, channel_open_ok(2)),
-        (From::Client, [Message::on(2, 10).publish(), close].concat()),
+        (
+            From::Client,
+            [Message::on(2, 0).publish_head(), close].concat(),
+        ),
         (From::Broker, method(2, (20, 41), &[])),
     ])
     .await;
 
     shared.services.lifecycle.begin_drain(DRAIN);
-    line.run(DRAIN * 3 / 4).await;
+    line.run(3 * TICK).await;
     line.play(&[(From::Client, ack(1, false)), (From::Broker, deliver(2))])
         .await;
     assert!(line.broker.has_heard(&ack(1, false)));

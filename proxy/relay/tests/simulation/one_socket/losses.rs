@@ -200,7 +200,9 @@ async fn only_the_channel_that_gets_the_deliveries_decides_whether_they_are_read
                 .await;
             play.end().await;
             assert_eq!(play.flood(SECOND).await > 2 << 20, has_jobs, "{case:?}");
-            assert!(!play.line.broker.is_reset(), "{case:?}");
+            // A client that has died with unread deliveries resets its broker, as it does directly.
+            let is_reset = !has_jobs && case.end == End::ClientResets;
+            assert_eq!(play.line.broker.is_reset(), is_reset, "{case:?}");
         }
     }
 }
