@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from libraries import Client
 from observers import AmqpObserver
-from play import AFTER_THE_END, LOST, Play
+from play import AFTER_THE_END, CUT, LOST, Play
 from sites import ports
 
 MAX_LOST_DELIVERIES = 650
@@ -94,6 +94,74 @@ def consumer_is_drained_in_an_alarm(play: Play) -> None:
                 client.call("receive", 10_000, 1)
 
 
+def consumer_dies_with_a_backlog(play: Play) -> None:
+    """Its next process needs the exclusive queue again."""
+    client = play.connect(acknowledged=False)
+    own = f"own-{play.inbox}"
+    client.call("own", own)
+    play.send(client, "result")
+    client.call("subscribe", play.inbox, 0)
+    play.observer.send(play.inbox, ["reading"] * 200, 100_000)
+    play.expect(["result"])
+
+    client.process.kill()
+    time.sleep(2)
+    play.add(CUT, play.observer.exists(own))
+
+
+def twins_log_in_by_turns(play: Play) -> None:
+    """A device that a busy machine has kept from publishing in its turn is cut off directly too."""
+    names = [f"twin-{number}" for number in range(15)]
+    in_turn = play.connect(acknowledged=False).call("log_in_by_turns", play.outbox, [f"<{name}>" for name in names])
+    arrived = play.arrived(names)
+    for name, was_in_turn in zip(names, in_turn, strict=True):
+        play.add(LOST if was_in_turn else CUT, name not in arrived)
+
+
+def publisher_hears_its_own_backlog(play: Play) -> None:
+    """RabbitMQ reads nothing from an MQTT client while its write to that client blocks."""
+    names = [f"reading-{number}" for number in range(150)]
+    play.connect(acknowledged=False).call("send_with_echo", play.outbox, [f"<{name}>" for name in names], 100_000)
+    play.expect(names)
+    play.add(CUT, "offline" in set(play.observer.arrivals(play.outbox, 2)))
+
+
+def lagging_service(play: Play) -> tuple[Client, list[str]]:
+    """A subscriber at QoS 0 that is so far behind that RabbitMQ has not read its results."""
+    client = play.connect(acknowledged=False)
+    client.call("start_service", play.outbox, play.inbox)
+    play.expect(["online"])
+    play.observer.send(play.inbox, ["reading"] * 160, 100_000)
+    time.sleep(1)
+
+    results = [f"result-{number}" for number in range(5)]
+    for name in results:
+        client.call("send_ahead", play.outbox, f"<{name}>", 100)
+    time.sleep(0.5)
+    return client, results
+
+
+def lagging_service_restarts(play: Play) -> None:
+    """The Will of the old process must not follow the status of the new one."""
+    old, _ = lagging_service(play)
+    old.process.kill()
+    time.sleep(2)
+    play.connect(acknowledged=False).call("start_service", play.outbox, play.inbox)
+    statuses = [name for name in play.observer.arrivals(play.outbox, 6) if name in ("online", "offline")]
+    play.add(CUT, statuses[-1:] != ["online"])
+
+
+def lagging_service_is_drained(play: Play) -> None:
+    """Without sizegate there is no drain, and nothing is lost."""
+    with play.own_entrance(play.entrance.broker) as sizegate:
+        if sizegate:
+            client, results = lagging_service(play)
+            play.is_cut_wanted = True
+            sizegate.terminate()
+            client.call("receive", 160, 1)
+            play.expect(results)
+
+
 def send_each_alone(play: Play, client: Client, websocket_port: int | None = None) -> None:
     """The device always uses the same id, so its next connection ends the last one, which may still be sending.
 
@@ -145,6 +213,7 @@ PLAYED_ALONE = (
     rabbitmq_stops,
     consumer_dies_in_an_alarm,
     consumer_is_drained_in_an_alarm,
+    twins_log_in_by_turns,
     reconnects_while_sizegate_pauses,
     reconnects_over_websocket,
 )

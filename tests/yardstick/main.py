@@ -47,7 +47,8 @@ def cases(*, all_paths: bool) -> Iterator[Case]:
             if not is_oversized:
                 paths.update(scenario.paths)
             for path in sorted(paths):
-                yield Case(scenario.play, library, library.broker, is_oversized, *path, scenario.flags, scenario.memory)
+                broker = scenario.broker or library.broker
+                yield Case(scenario.play, library, broker, is_oversized, *path, scenario.flags, scenario.memory)
 
 
 def open_ways(site: Site, chosen: list[Case], programs: dict[str, Path]) -> dict[Case, dict[str, Entrance]]:

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator
 
 from libraries import Client, Hung, Library
 from observers import AmqpObserver, MqttObserver, StompObserver, label
-from sites import BROKER_HOST, DISTANT_BROKER_HOST, LIMIT, Entrance, Site
+from sites import BROKER_HOST, DISTANT_BROKER_HOST, LIMIT, RABBITMQ_FOR_MQTT, Entrance, Site
 
 LOST, CUT, HUNG, UNTOLD, NO_REASON, LEAKED = "lost", "cut", "hung", "untold", "no reason", "leaked"
 """The faults. `untold`: the sender of the oversized message saw no error. `no reason`: no error named the size."""
@@ -31,7 +31,7 @@ QUIET = 5
 """The seconds after which a message that has not arrived counts as lost."""
 MAX_COPIES = 100
 """A client that sends one message this often is in a loop, so the messages that have not arrived count as lost."""
-OBSERVERS = {"mosquitto": MqttObserver, "Artemis": StompObserver}
+OBSERVERS = {"mosquitto": MqttObserver, RABBITMQ_FOR_MQTT: MqttObserver, "Artemis": StompObserver}
 numbers = itertools.count()
 
 

@@ -17,7 +17,7 @@ from libraries import AMQP_091, DEVICES, MQTT, PATIENCE, Client
 from name_servers import NameServer
 from observers import AmqpObserver, label
 from play import CLOSE, CUT, DECEIVED, DUPLICATED, HUNG, LEAKED, LOST, Play
-from sites import CLIENT_HOST, DISTANT_CLIENT_HOST, HEARTBEAT, LIMIT, ports
+from sites import CLIENT_HOST, DISTANT_CLIENT_HOST, HEARTBEAT, LIMIT, RABBITMQ_FOR_MQTT, ports
 
 MQTT_CLIENTS = ["paho", "paho 5", "MQTT.js", "MQTT.js 5"]
 TRANSACTORS = ["pika", "aio-pika", "py-amqp", "php-amqplib"]
@@ -49,6 +49,8 @@ class Scenario:
     """What sizegate gets besides its limit."""
     memory: int | None = None
     """sizegate's memory limit in MiB. Such scenarios are played alone."""
+    broker: str | None = None
+    """Replaces the usual broker of each library."""
 
 
 def end_with_a_large_message(play: Play, client: Client) -> None:
@@ -681,6 +683,16 @@ SCENARIOS = [
     Scenario(ends.heartbeats_are_missed, ["py-amqp"], sends_large=False, paths=(REMOTE,)),
     Scenario(ends.consumer_dies_in_an_alarm, ["py-amqp"], sends_large=False, paths=(REMOTE,)),
     Scenario(ends.consumer_is_drained_in_an_alarm, ["py-amqp"], sends_large=False, paths=(REMOTE,), flags=QUICK_DRAIN),
+    Scenario(ends.consumer_dies_with_a_backlog, ["pika"], sends_large=False, paths=(REMOTE,)),
+    Scenario(ends.twins_log_in_by_turns, ["paho"], sends_large=False, paths=(REMOTE,)),
+    *(
+        Scenario(play, ["paho"], sends_large=False, paths=(REMOTE,), flags=flags, broker=RABBITMQ_FOR_MQTT)
+        for play, flags in [
+            (ends.publisher_hears_its_own_backlog, "--rate client:*=1Mi/s"),
+            (ends.lagging_service_restarts, QUICK_DRAIN),
+            (ends.lagging_service_is_drained, QUICK_DRAIN),
+        ]
+    ),
     Scenario(ends.rabbitmq_stops, ["php-amqplib"], sends_large=False, paths=(REMOTE,)),
     Scenario(subscribed_device_leaves, ["paho"], sends_large=False, paths=(REMOTE,), memory=FLEET_LIMIT),
     Scenario(backlog_under_a_rate, ["paho"], sends_large=False, paths=(REMOTE,), flags=RATE, memory=FLEET_LIMIT),

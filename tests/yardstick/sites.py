@@ -30,6 +30,7 @@ ROUND_TRIP = 0.1
 """The seconds between these two addresses and back."""
 JAVA = ROOT / "tests/clients/java/run"
 RABBITMQ = ROOT / "tests/support/rabbitmq"
+RABBITMQ_FOR_MQTT = "RabbitMQ 4, MQTT"
 # Below the ephemeral ports.
 ports = itertools.count(10_000)
 
@@ -115,8 +116,10 @@ class Site:
     def broker(self, name: str, limit: int | None) -> Entrance:
         """Starts a broker, with a size limit of its own or with its default."""
         plain, tls = next(ports), next(ports)
-        if name.startswith("RabbitMQ"):
-            process = self.start_rabbitmq(name.removeprefix("RabbitMQ "), plain, tls, limit)
+        if name == RABBITMQ_FOR_MQTT:
+            process = self.start_rabbitmq("4", plain, tls, limit, serves_mqtt=True)
+        elif name.startswith("RabbitMQ"):
+            process = self.start_rabbitmq(name.removeprefix("RabbitMQ "), plain, tls, limit, serves_mqtt=False)
         elif name == "Artemis":
             process = self.start_artemis(plain, tls)
         else:
@@ -166,13 +169,15 @@ class Site:
         acceptors = [f"tcp://0.0.0.0:{plain}?connectionTtl=3600000", f"tcp://0.0.0.0:{tls}?{keys}"]
         return self.start("artemis", tls, [str(JAVA), "Artemis", str(home), "", *acceptors])
 
-    def start_rabbitmq(self, release: str, plain: int, tls: int, limit: int | None) -> int:
+    def start_rabbitmq(self, release: str, plain: int, tls: int, limit: int | None, *, serves_mqtt: bool) -> int:
         home = self.folder / f"rabbitmq-{plain}"
         home.mkdir()
+        prefix, plugin = ("mqtt.", "rabbitmq_mqtt") if serves_mqtt else ("", "rabbitmq_amqp1_0")
         # A write that blocks for 30 s ends a connection. Like the heartbeat, that time is shortened.
         lines = [
-            f"listeners.tcp.1 = {plain}",
-            f"listeners.ssl.1 = {tls}",
+            *(["listeners.tcp = none"] if serves_mqtt else []),
+            f"{prefix}listeners.tcp.1 = {plain}",
+            f"{prefix}listeners.ssl.1 = {tls}",
             f"ssl_options.certfile = {self.certificate}",
             f"ssl_options.keyfile = {self.key}",
             "loopback_users = none",
@@ -181,7 +186,7 @@ class Site:
             f"max_message_size = {limit or 16 << 20}",
         ]
         (home / "rabbitmq.conf").write_text("\n".join(lines) + "\n")
-        (home / "enabled_plugins").write_text("[rabbitmq_amqp1_0].\n")
+        (home / "enabled_plugins").write_text(f"[{plugin}].\n")
         node = [release, str(home), str(next(ports)), str(next(ports))]
         self.nodes[plain] = node
         return self.start("rabbitmq", tls, [str(RABBITMQ), *node, "rabbitmq-server"])

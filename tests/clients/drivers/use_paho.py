@@ -4,6 +4,7 @@ The options are `protocol`, `keepalive`, `connect_timeout`, `certfile` and `keyf
 """
 
 import threading
+import time
 
 import paho.mqtt.client as mqtt
 from driver import Driver
@@ -90,6 +91,46 @@ class Library(Driver):
             if code := client.loop(0.2):
                 raise ConnectionError(mqtt.error_string(code))
         client.disconnect()
+
+    def log_in_by_turns(self, address, texts):
+        """Devices with one id log in 100 ms apart and publish. Returns whether each did so before the next login."""
+        devices, in_turn = [], []
+        for text in texts:
+            device = self.new_client(client_id=address, reconnect_on_failure=False)
+            device.on_connect = lambda device, *_, text=text: device.publish(address, text)
+            device.connect(*self.broker)
+            devices.append(device)
+            turn_end = time.monotonic() + (2 if len(devices) == len(texts) else 0.1)
+            while time.monotonic() < turn_end:
+                for earlier in devices:
+                    earlier.loop(0)
+                time.sleep(0.005)
+            in_turn.append(device.is_connected() and not device.want_write())
+        return in_turn
+
+    def start_service(self, outbox, inbox):
+        """Replaces the connection by one with a fixed id and a Will, subscribes, and reports that it is online."""
+        old, self.client = self.client, self.new_client(client_id=outbox, reconnect_on_failure=False)
+        for callback in ("on_message", "on_publish", "on_subscribe", "on_unsubscribe"):
+            setattr(self.client, callback, getattr(old, callback))
+        old.disconnect()
+        self.answered.clear()
+        self.client.will_set(outbox, "<offline>")
+        self.client.connect(*self.broker)
+        self.until(self.client.is_connected)
+        self.subscribe(inbox, 0)
+        self.publish(outbox, b"<online>")
+
+    def send_with_echo(self, address, texts, size):
+        """Publishes to a topic that it subscribes to, waits until all is written, and disconnects."""
+        self.start_service(address, address)
+        for text in texts:
+            self.publish(address, text.encode().ljust(size, b"x"))
+        # Without sizegate, the whole echo arrives meanwhile. Unread bytes would turn the close into a reset.
+        end = time.monotonic() + 3
+        while time.monotonic() < end:
+            self.wait(0.1)
+        self.close()
 
     def sync(self):
         _, mid = self.client.unsubscribe("sync")

@@ -51,6 +51,9 @@ class Library(Driver):
     def ack(self):
         self.channel.basic_ack(self.unacknowledged.popleft())
 
+    def own(self, address):
+        self.channel.queue_declare(address, exclusive=True)
+
     def poll(self, address):
         self.channel.basic_get(address)
 
