@@ -113,6 +113,11 @@ declare_flags! {
     #[argh(option, arg_name = "RULE")]
     connections: Vec<String>,
 
+    /// end the connections of the clients that match, such as client:meter7, and keep their logins out. In the limits
+    /// file, it needs no restart. Repeatable
+    #[argh(option, arg_name = "SELECTORS")]
+    deny: Vec<String>,
+
     /// the users in a group, for rules: VHOST/NAME=USER[,USER...]. Repeatable
     #[argh(option, arg_name = "GROUP")]
     group: Vec<String>,

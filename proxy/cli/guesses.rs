@@ -56,7 +56,7 @@ fn tls_file(name: &str) -> Option<&'static str> {
 }
 
 /// Each entry lists synonyms from other programs, and the advice for them.
-const GUESSES: [(&str, &str); 20] = [
+const GUESSES: [(&str, &str); 21] = [
     (
         "status stats show list ls ps watch monitor",
         "did you mean sizegate top?",
@@ -87,6 +87,10 @@ const GUESSES: [(&str, &str); 20] = [
         "the log is on standard error; try journalctl -u sizegate, or kubectl logs",
     ),
     ("json", "did you mean --log-format json?"),
+    (
+        "kick ban block deny blacklist blocklist denylist",
+        "did you mean --deny? Add a line such as --deny client:meter7 to the limits file, and send SIGHUP",
+    ),
     ("rule", "did you mean --limit?"),
     ("rate-limit throttle", "did you mean --rate?"),
     ("why running", "did you mean sizegate explain --running?"),

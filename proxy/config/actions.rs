@@ -31,7 +31,7 @@ pub(super) fn read(
     })
 }
 
-/// All valid rules of `--no-advertise-to` or `--debug-for`. Adds the problems with the others to `problems`.
+/// All valid rules of `--no-advertise-to`, `--debug-for` or `--deny`. Adds the problems with the others to `problems`.
 pub(super) fn read_clients(
     line: &Invocation,
     flag: &'static str,
@@ -42,7 +42,8 @@ pub(super) fn read_clients(
 ) -> Vec<ClientRule<()>> {
     parse_each(line, flag, texts, problems, |text| {
         let rule = clients_spec(flag, text)?;
-        if let Some(expected) = rule.selectors().iter().find_map(|it| expected(it, groups)) {
+        let mut selectors = rule.selectors().iter();
+        if let Some(expected) = selectors.find_map(|it| expected(flag, it, groups)) {
             return Err(Problem::new(flag, text, expected));
         }
         if ends_with_size(text) {
@@ -54,8 +55,12 @@ pub(super) fn read_clients(
 }
 
 /// What is expected instead of a selector that these flags cannot have.
-fn expected(selector: &Selector, groups: &[Group]) -> Option<&'static str> {
+fn expected(flag: &str, selector: &Selector, groups: &[Group]) -> Option<&'static str> {
     match selector {
+        Selector::Address(_) if flag == DENY => Some(
+            "selectors for clients: peer:, client:, user:, group: or vhost:; \
+             to block a topic or a queue, write --limit address:TOPIC=16",
+        ),
         Selector::Address(_) => {
             Some("selectors for clients: peer:, client:, user:, group: or vhost:")
         }
@@ -72,3 +77,5 @@ fn ends_with_size(text: &str) -> bool {
         !start.ends_with(char::is_uppercase) && size.parse::<ByteSize>().is_ok()
     })
 }
+
+pub(super) const DENY: &str = "--deny";

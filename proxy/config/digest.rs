@@ -1,6 +1,6 @@
 //! A short text that is equal for two sizegates with the same limits, however these were written.
 //!
-//! It covers what decides on a message: sizes, groups, rates, connections and the answers. `--dry-run` has a label of
+//! It covers what decides on a message: sizes, groups, rates, connections, denials and the answers. `--dry-run` has a label of
 //! its own. `--debug-for` and advertising are left out, because they change no verdict.
 
 use std::collections::BTreeMap;
@@ -40,7 +40,13 @@ pub(super) fn of(line: &Invocation, rules: &Rules) -> String {
         listed(&rules.actions, |rule| format!("{:?}", rule.value)),
     ];
 
-    let text = parts.map(|lines| lines.join("\n")).join("\n\n");
+    // Limits without a denial keep the digest that stored snapshots have.
+    let mut denied = Vec::from_iter(rules.denied.iter().map(selectors_of));
+    denied.sort();
+    let denied = Some(denied).filter(|lines| !lines.is_empty());
+
+    let parts = parts.into_iter().chain(denied);
+    let text = Vec::from_iter(parts.map(|lines| lines.join("\n"))).join("\n\n");
     let mut hex = HEXLOWER.encode(digest(&SHA256, text.as_bytes()).as_ref());
     hex.truncate(DIGITS);
     hex

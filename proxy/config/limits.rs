@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use gate::internal::{ClientRule, ClientRules, PolicyOptions, Provenance, build_policy};
+use gate::internal::{ClientRule, ClientRules, Denials, PolicyOptions, Provenance, build_policy};
 use gate::policy::{Limit, Mode, OnOversize, PolicySpec, Quota, Quotas, group_spec, limit_spec};
 use gate::protocols::mqtt::{self, VhostSource};
 use gate::protocols::{Advertise, Settings, amqp10};
@@ -21,6 +21,7 @@ pub(crate) struct Rules {
     pub(crate) actions: Vec<ClientRule<OnOversize>>,
     pub(crate) unadvertised: Vec<ClientRule<()>>,
     pub(crate) debugged: Vec<ClientRule<()>>,
+    pub(crate) denied: Vec<ClientRule<()>>,
     /// The values that may not mean what they look like.
     pub(crate) ambiguous: Vec<Warning>,
 }
@@ -35,6 +36,7 @@ pub(super) fn read(line: &Invocation, problems: &mut Vec<Problem>) -> Rules {
     Rules {
         unadvertised: clients("--no-advertise-to", &line.flags.no_advertise_to),
         debugged: clients("--debug-for", &line.flags.debug_for),
+        denied: clients(actions::DENY, &line.flags.deny),
         quotas: quotas::read(line, &spec.groups, problems, &mut ambiguous),
         actions: actions::read(line, &spec.groups, problems),
         ambiguous,
@@ -90,6 +92,7 @@ pub(super) fn settings(line: &Invocation, rules: &Rules, file: Option<Arc<str>>)
 
     let options = PolicyOptions {
         quotas: quotas.flatten(),
+        denials: Denials::new(&rules.denied, &rules.spec.groups),
         management: Some(Limit::new(flags.max_control_size, "--max-control-size")),
         has_auto_control_size: line.has_auto_control_size(),
         flags: flags.for_gates(),

@@ -6,7 +6,7 @@ use gate::policy::{ByteSize, Group, Quota, QuotaKind, Selector};
 
 use super::problem::parse_each;
 use super::{Problem, Warning};
-use crate::cli::{Invocation, ambiguous_month, duration};
+use crate::cli::{Invocation, ambiguous_month, duration, quoted};
 
 /// All valid rules. Adds the problems with the others to `problems`.
 pub(super) fn read(
@@ -42,6 +42,11 @@ pub(super) fn read(
 
             let rule = format!("{flag} {text}");
             warnings.extend(amount.hint.map(|hint| Warning::effect(&rule, &hint)));
+            let is_zero = amount.most == 0 && value.trim() != "none";
+            if is_zero && flag == "--connections" && !selectors.is_empty() {
+                warnings.push(Warning::effect(&rule, &zero_connections(text)));
+            }
+
             let quota = |&kind| Quota {
                 kind,
                 selectors: selectors.clone(),
@@ -154,6 +159,16 @@ fn connections(value: &str) -> Result<Amount, String> {
         period: Duration::ZERO,
         hint: None,
     })
+}
+
+/// In RabbitMQ, a limit of 0 connections shuts a user out.
+fn zero_connections(text: &str) -> String {
+    let selectors = text.rsplit_once('=').map_or(text, |(before, _)| before);
+    format!(
+        "0 means no limit; to keep these clients out, write --deny {}, and to lift their limit without this warning, \
+         write =none",
+        quoted(selectors.trim())
+    )
 }
 
 fn is_none(value: &str) -> bool {

@@ -92,6 +92,10 @@ pub(super) fn find(line: &Invocation, rules: &Rules, policy: &Policy) -> Vec<War
         warnings.extend(review.delivery_limit(rules));
         warnings.extend(review.equal_limits());
         warnings.extend(review.prefetched());
+    } else {
+        let hint = "a dry run only reports the clients that match, and they stay connected; remove --dry-run to deny them";
+        let denied = rules.denied.iter();
+        warnings.extend(denied.map(|rule| Warning::rule(&rule.text, hint.to_owned())));
     }
 
     let syntaxes = syntaxes_of(flags.protocol);
@@ -101,6 +105,7 @@ pub(super) fn find(line: &Invocation, rules: &Rules, policy: &Policy) -> Vec<War
     warnings.extend(review.mistakes(&rules.actions, &syntaxes));
     warnings.extend(review.mistakes(&rules.unadvertised, &syntaxes));
     warnings.extend(review.mistakes(&rules.debugged, &syntaxes));
+    warnings.extend(review.mistakes(&rules.denied, &syntaxes));
 
     let sizes = policy.shadowed(limits, &syntaxes).into_iter();
     let sizes = sizes.map(|(rule, hint)| (rule.text(), hint));

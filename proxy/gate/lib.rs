@@ -73,6 +73,7 @@ pub mod internal {
     pub use crate::guard::token::find_signature;
     pub use crate::policy::internal::*;
     pub use crate::protocols::list::*;
+    pub use crate::protocols::opaque::deniable;
     pub use crate::settings::SharedSettings;
 }
 

@@ -14,7 +14,7 @@ use tracing::{info, warn};
 
 use super::ReloadSignal;
 use super::expiry::Expiries;
-use crate::config::report::{MAX_LISTED, listed};
+use crate::config::report::{MAX_LISTED, is_exemption, listed};
 use crate::config::{LimitsFile, LimitsReload, Problem, Problems, TlsFiles, Warning};
 use crate::services::Services;
 use crate::traffic::ProblemKind;
@@ -168,9 +168,14 @@ fn log_limits(
         LimitsReload::Reloaded { added, removed, .. } => {
             services.limits_reloaded();
             list_problems(&[]);
+            // In other programs, 0 can mean that nothing is allowed.
+            let exemptions = Vec::from_iter(added.iter().filter(|it| is_exemption(it)).cloned());
+            let hint =
+                (!exemptions.is_empty()).then(|| format!("no limit: {}", listed(&exemptions)));
+
             let added = listed(&added);
             let removed = listed(&removed);
-            info!(%file, added, removed, "limits reloaded");
+            info!(%file, added, removed, hint, "limits reloaded");
             Warning::log(limits.warnings());
             log_if_empty(limits);
         }

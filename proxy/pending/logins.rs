@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::task::Waker;
 
+use gate::internal::Credentials;
 use tokio::sync::oneshot;
 
 use crate::lock::lock;
@@ -28,8 +29,7 @@ pub(crate) struct LoginKey(u64);
 #[derive(Debug)]
 struct Entry {
     task: Waker,
-    /// A hash of the client's password.
-    password: u32,
+    credentials: Credentials,
     /// Whether `waiters` has an element. It changes only under that lock.
     is_awaited: AtomicBool,
     waiters: Mutex<Vec<Waiter>>,
@@ -38,7 +38,7 @@ struct Entry {
 /// A login that waits until this is dropped.
 #[derive(Debug)]
 struct Waiter {
-    /// Whether it has the connection's password, and has not released a backlog yet.
+    /// Whether it has the connection's credentials, and has not released a backlog yet.
     may_release_backlog: bool,
     release: oneshot::Sender<()>,
 }
@@ -63,19 +63,19 @@ impl LoginRegistry {
     pub(crate) fn register(
         self: &Arc<Self>,
         key: LoginKey,
-        password: u32,
+        credentials: Credentials,
         task: Waker,
     ) -> (Registration, Option<Release>) {
         let entry = Arc::new(Entry {
             task,
-            password,
+            credentials,
             is_awaited: AtomicBool::new(false),
             waiters: Mutex::default(),
         });
         let earlier = lock(&self.latest).insert(key, Arc::clone(&entry));
 
         let registry = Arc::clone(self);
-        let release = earlier.map(|earlier| earlier.add_waiter(password));
+        let release = earlier.map(|earlier| earlier.add_waiter(credentials));
         (
             Registration {
                 registry,
@@ -93,11 +93,11 @@ impl LoginRegistry {
 }
 
 impl Entry {
-    fn add_waiter(&self, password: u32) -> Release {
+    fn add_waiter(&self, credentials: Credentials) -> Release {
         let (release, released) = oneshot::channel();
         let mut waiters = lock(&self.waiters);
         waiters.push(Waiter {
-            may_release_backlog: password == self.password,
+            may_release_backlog: credentials.repeat(self.credentials),
             release,
         });
         self.is_awaited.store(true, Relaxed);
@@ -115,7 +115,7 @@ impl Registration {
     /// Asks the latest connection for another key to give way, without replacing it.
     pub(crate) fn ask(&self, key: LoginKey) -> Option<Release> {
         let other = lock(&self.registry.latest).get(&key).cloned()?;
-        Some(other.add_waiter(self.entry.password))
+        Some(other.add_waiter(self.entry.credentials))
     }
 
     /// Makes this connection the latest for another key. Its waiters stay.
@@ -139,7 +139,7 @@ impl Registration {
     }
 
     /// Whether a waiting login lets the backlog of a rate pass. Each does so once, because a live client would refill
-    /// it. A login with another password never does, because the broker may refuse it.
+    /// it. A login with other credentials never does, because the broker may refuse it.
     pub(crate) fn take_backlog_release(&self) -> bool {
         let mut waiters = lock(&self.entry.waiters);
         waiters

@@ -2,6 +2,8 @@
 //!
 //! Anybody can open such connections, without credentials. Their number has no ceiling of its own, because in a
 //! reconnect storm a whole fleet is unidentified at once. Memory bounds them like all other clients.
+//!
+//! The logins that `--deny` holds are listed here too. They are closed first, however long they have waited.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -19,13 +21,15 @@ use crate::lock::lock;
 #[derive(Debug, Default)]
 pub(crate) struct UnidentifiedClients(Mutex<SilenceTables>);
 
-/// Both tables have the client with the longest silence first.
+/// Each table has the client with the longest silence first.
 #[derive(Debug, Default)]
 struct SilenceTables {
     /// The clients that have sent nothing.
     mute: SilenceTable,
     /// The others.
     heard: SilenceTable,
+    /// The denied logins; at most [`MAX_DENIED`].
+    denied: SilenceTable,
 }
 
 type SilenceTable = BTreeMap<SilenceKey, oneshot::Sender<Ceiling>>;
@@ -46,20 +50,22 @@ pub(crate) struct Silence {
 }
 
 impl UnidentifiedClients {
-    /// Closes the client with the longest silence, if that is long enough. Returns whether there was one.
+    /// Closes a denied login, or else the client with the longest silence, if that is long enough. Returns whether
+    /// there was one.
     pub(crate) fn close_silent(&self, silence: Silence, ceiling: Ceiling) -> bool {
-        let SilenceTables { mute, heard } = &mut *self.lock();
-        let tables = [(mute, silence.from_the_start), (heard, silence.after_input)];
-        let candidates = tables.into_iter().filter_map(|(table, least)| {
-            let longest = table.first_entry();
-            longest.filter(|it| it.key().since.elapsed() >= least)
-        });
-        let Some(longest) = candidates.min_by_key(|it| *it.key()) else {
-            return false;
-        };
-        // The client may be leaving already.
-        let _ = longest.remove().send(ceiling);
-        true
+        let tables = &mut *self.lock();
+        let denied = tables.denied.pop_first().map(|(_, sender)| sender);
+        close(denied.or_else(|| tables.take_longest(silence)), ceiling)
+    }
+
+    /// Closes the client with the longest silence, of those that count for `--max-connections`.
+    pub(crate) fn close_undenied(&self, ceiling: Ceiling) -> bool {
+        close(self.lock().take_longest(Silence::default()), ceiling)
+    }
+
+    /// The number of denied logins.
+    pub(crate) fn denied(&self) -> usize {
+        self.lock().denied.len()
     }
 
     fn lock(&self) -> MutexGuard<'_, SilenceTables> {
@@ -67,9 +73,28 @@ impl UnidentifiedClients {
     }
 }
 
+/// Returns whether there is a client.
+fn close(client: Option<oneshot::Sender<Ceiling>>, ceiling: Ceiling) -> bool {
+    // The client may be leaving already.
+    client.map(|client| client.send(ceiling)).is_some()
+}
+
 impl SilenceTables {
+    fn take_longest(&mut self, silence: Silence) -> Option<oneshot::Sender<Ceiling>> {
+        let tables = [
+            (&mut self.mute, silence.from_the_start),
+            (&mut self.heard, silence.after_input),
+        ];
+        let candidates = tables.into_iter().filter_map(|(table, least)| {
+            let longest = table.first_entry();
+            longest.filter(|it| it.key().since.elapsed() >= least)
+        });
+        Some(candidates.min_by_key(|it| *it.key())?.remove())
+    }
+
     fn remove(&mut self, key: SilenceKey) -> Option<oneshot::Sender<Ceiling>> {
-        self.mute.remove(&key).or_else(|| self.heard.remove(&key))
+        let mut tables = [&mut self.mute, &mut self.heard, &mut self.denied].into_iter();
+        tables.find_map(|table| table.remove(&key))
     }
 }
 
@@ -81,6 +106,7 @@ pub(crate) struct UnidentifiedSlot {
     /// Ready when the client is closed to make room; none while it cannot be.
     closed: Option<oneshot::Receiver<Ceiling>>,
     has_been_polled: bool,
+    is_denied: bool,
 }
 
 impl UnidentifiedSlot {
@@ -95,6 +121,7 @@ impl UnidentifiedSlot {
             key,
             closed: Some(closed),
             has_been_polled: false,
+            is_denied: false,
         }
     }
 
@@ -105,6 +132,27 @@ impl UnidentifiedSlot {
             self.key.since = Instant::now();
             self.clients.lock().heard.insert(self.key, sender);
             self.closed = Some(closed);
+        }
+    }
+
+    /// Lists the client among the denied logins, or no longer.
+    pub(crate) fn set_denied(&mut self, is_denied: bool) {
+        if std::mem::replace(&mut self.is_denied, is_denied) == is_denied {
+            return;
+        }
+        self.release();
+        if !is_denied {
+            return;
+        }
+
+        let (sender, closed) = oneshot::channel();
+        self.key.since = Instant::now();
+        self.closed = Some(closed);
+        let denied = &mut self.clients.lock().denied;
+        denied.insert(self.key, sender);
+        // Dropping its sender closes the oldest one.
+        if denied.len() > MAX_DENIED {
+            denied.pop_first();
         }
     }
 
@@ -126,7 +174,7 @@ impl UnidentifiedSlot {
         }
         // After its first run, the task of a handshake runs when bytes have arrived. That holds on every layer, from
         // the PROXY header to the protocol, and needs no look at the socket.
-        if std::mem::replace(&mut self.has_been_polled, true) {
+        if std::mem::replace(&mut self.has_been_polled, true) && !self.is_denied {
             self.end_silence();
         }
         Poll::Pending
@@ -144,5 +192,30 @@ impl UnidentifiedSlot {
 impl Drop for UnidentifiedSlot {
     fn drop(&mut self) {
         self.release();
+    }
+}
+
+/// Denied logins do not count for `--max-connections`, so they need a ceiling of their own.
+const MAX_DENIED: usize = 2_048;
+
+#[cfg(test)]
+mod tests {
+    use std::task::Waker;
+
+    use super::*;
+
+    #[test]
+    fn denied_logins_are_closed_first_and_have_a_ceiling() {
+        let clients = Arc::default();
+        let slots =
+            (0..MAX_DENIED as u64 + 2).map(|number| UnidentifiedSlot::new(&clients, number));
+        let mut slots = Vec::from_iter(slots);
+        slots[1..].iter_mut().for_each(|slot| slot.set_denied(true));
+        assert_eq!(clients.denied(), MAX_DENIED);
+
+        assert!(clients.close_silent(Silence::default(), Ceiling::new("test", 1)));
+        let cx = &mut Context::from_waker(Waker::noop());
+        let closed = slots.iter_mut().map(|slot| slot.poll_closed(cx).is_ready());
+        assert_eq!(Vec::from_iter(closed.take(4)), [false, true, true, false]);
     }
 }

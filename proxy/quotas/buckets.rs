@@ -28,8 +28,8 @@ pub(crate) fn nanos_since(start: Instant) -> Nanos {
 #[derive(Debug)]
 pub(crate) struct Bucket {
     full_at: AtomicU64,
-    /// When the messages that have passed without their delay are paid for.
-    paid_at: AtomicU64,
+    /// In a dry run: when all messages would have passed, if they had been delayed.
+    dry_full_at: AtomicU64,
     period: Nanos,
     /// The nanoseconds that a byte or a message costs.
     cost: f64,
@@ -43,7 +43,7 @@ impl Bucket {
         debug_assert!(quota.amount > 0, "an unlimited rule has no bucket");
         Self {
             full_at: AtomicU64::new(0),
-            paid_at: AtomicU64::new(0),
+            dry_full_at: AtomicU64::new(0),
             period,
             cost: period as f64 / quota.amount as f64,
             queue: Arc::new(Semaphore::new(1)),
@@ -59,11 +59,17 @@ impl Bucket {
 
     /// When there is credit again.
     pub(crate) fn ready_at(&self) -> Nanos {
-        let next = self
-            .full_at
-            .load(Relaxed)
-            .saturating_add(self.cost.ceil() as Nanos);
+        self.ready_if_full_at(self.full_at())
+    }
+
+    /// When there would be credit again, if the bucket were full at this time.
+    pub(super) fn ready_if_full_at(&self, full_at: Nanos) -> Nanos {
+        let next = full_at.saturating_add(self.cost.ceil() as Nanos);
         next.saturating_sub(self.period)
+    }
+
+    pub(super) fn full_at(&self) -> Nanos {
+        self.full_at.load(Relaxed)
     }
 
     #[inline]
@@ -71,33 +77,10 @@ impl Bucket {
         postpone(&self.full_at, now, self.time(amount), Nanos::MAX);
     }
 
-    /// Charges the backlog of a client that has left. What exceeds the credit is debt, up to [`MAX_DEBT`].
-    pub(crate) fn charge_backlog(&self, now: Nanos, amount: u64) {
-        let paid = amount.min(self.credit(now));
-        let debt = self.owe(now, amount - paid);
-        debug_assert!(debt <= MAX_DEBT);
-        postpone(
-            &self.full_at,
-            now,
-            self.time(paid).saturating_add(debt),
-            Nanos::MAX,
-        );
-    }
-
     /// Lets other messages pass as if this amount had not been charged.
     pub(crate) fn waive(&self, amount: u64) {
         let earlier = |time: Nanos| Some(time.saturating_sub(self.time(amount)));
         let _ = self.full_at.fetch_update(Relaxed, Relaxed, earlier);
-    }
-
-    /// Adds to the debt, without delaying messages. Returns the time that was added.
-    pub(crate) fn owe(&self, now: Nanos, amount: u64) -> Nanos {
-        postpone(&self.paid_at, now, self.time(amount), MAX_DEBT)
-    }
-
-    /// Whether the debt holds new logins. Reconnecting would otherwise be a way around the rate.
-    pub(crate) fn is_indebted(&self, now: Nanos) -> bool {
-        self.paid_at.load(Relaxed) > now.saturating_add(MAX_DEBT / 2)
     }
 
     /// Charges in a dry run. Nothing was really delayed, so the allowance owes at most one further period.
@@ -108,12 +91,12 @@ impl Bucket {
             self.time(amount),
             self.period.saturating_mul(2),
         );
-        postpone(&self.paid_at, now, self.time(amount), Nanos::MAX);
+        postpone(&self.dry_full_at, now, self.time(amount), Nanos::MAX);
     }
 
     /// The bytes or messages that would wait if this were no dry run.
     pub(crate) fn dry_backlog(&self, now: Nanos) -> u64 {
-        let owed = self.paid_at.load(Relaxed).saturating_sub(now);
+        let owed = self.dry_full_at.load(Relaxed).saturating_sub(now);
         (owed.saturating_sub(self.period) as f64 / self.cost) as u64
     }
 
@@ -128,8 +111,9 @@ impl Bucket {
         (seconds <= crate::cli::LONGEST_DURATION.as_secs()).then_some((amount, seconds))
     }
 
+    /// The time in which the rate allows this many bytes or messages.
     #[inline]
-    fn time(&self, amount: u64) -> Nanos {
+    pub(crate) fn time(&self, amount: u64) -> Nanos {
         (amount as f64 * self.cost) as Nanos
     }
 
@@ -138,16 +122,18 @@ impl Bucket {
     }
 }
 
-/// Moves a time that is not in the past by `cost`, but no further than `most` from now. Returns by how much.
 #[inline]
-fn postpone(time: &AtomicU64, now: Nanos, cost: Nanos, most: Nanos) -> Nanos {
-    let mut moved = 0;
+fn postpone(time: &AtomicU64, now: Nanos, cost: Nanos, most: Nanos) {
     let _ = time.fetch_update(Relaxed, Relaxed, |time| {
-        let time = time.max(now);
-        moved = cost.min(now.saturating_add(most).saturating_sub(time));
-        Some(time + moved)
+        Some(postponed(time, now, cost, most))
     });
-    moved
+}
+
+/// Moves a time that is not in the past by `cost`, but no further than `most` from now.
+#[inline]
+pub(super) fn postponed(time: Nanos, now: Nanos, cost: Nanos, most: Nanos) -> Nanos {
+    let time = time.max(now);
+    time + cost.min(now.saturating_add(most).saturating_sub(time))
 }
 
 /// All buckets that are in use or not full.
@@ -162,15 +148,6 @@ struct BucketTable {
 }
 
 impl Buckets {
-    /// Whether the bucket with this key, if there is one, [holds new logins](Bucket::is_indebted).
-    pub(crate) fn is_indebted(&self, key: u64, now: Nanos) -> bool {
-        let table = lock(&self.0);
-        table
-            .buckets
-            .get(&key)
-            .is_some_and(|it| it.is_indebted(now))
-    }
-
     /// The bucket with the key `own`. If the table is full, new owners share the one with the key `common`.
     pub(crate) fn get(&self, quota: &Quota, [own, common]: [u64; 2], now: Nanos) -> Arc<Bucket> {
         let mut table = lock(&self.0);
@@ -178,7 +155,7 @@ impl Buckets {
             table.next_sweep = now + SWEEP;
             table.buckets.retain(|_, it| {
                 Arc::strong_count(it) > 1
-                    || it.full_at.load(Relaxed).max(it.paid_at.load(Relaxed)) > now
+                    || it.full_at.load(Relaxed).max(it.dry_full_at.load(Relaxed)) > now
             });
         }
         let has_room = table.buckets.len() < MAX_BUCKETS || table.buckets.contains_key(&own);
@@ -191,17 +168,10 @@ impl Buckets {
 const MAX_BUCKETS: usize = 100_000;
 /// The time between two searches for unused buckets.
 const SWEEP: Nanos = SECOND;
-/// One burst must not lock a user out for long.
-const MAX_DEBT: Nanos = 120 * SECOND;
-const SECOND: Nanos = 1_000_000_000;
+pub(super) const SECOND: Nanos = 1_000_000_000;
 
 #[cfg(test)]
 impl Buckets {
-    pub(crate) fn set_paid_at(&self, time: Nanos) {
-        let table = self.0.lock().unwrap();
-        (table.buckets.values()).for_each(|it| it.paid_at.store(time, Relaxed));
-    }
-
     pub(crate) fn full_at(&self) -> Nanos {
         let table = self.0.lock().unwrap();
         let times = table.buckets.values().map(|it| it.full_at.load(Relaxed));
@@ -235,7 +205,9 @@ mod tests {
                 let burst = bucket.burst_for(bucket.dry_backlog(now).saturating_mul(2));
                 assert!(burst.is_none_or(|(_, seconds)| seconds <= year));
                 bucket.waive(bytes);
-                bucket.charge_backlog(now, bytes);
+                let mut debt = super::super::Debt::default();
+                assert!(debt.add(bucket.time(bytes), &bucket, now) <= 120 * SECOND);
+                assert!(debt.ready_at(&bucket) >= bucket.ready_at());
                 bucket.charge(now, bytes);
                 assert!(
                     bytes < amount || bucket.credit(now) == 0,

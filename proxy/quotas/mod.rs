@@ -1,8 +1,9 @@
-//! The allowances and places of all clients, and which of them belong to a client.
+//! The allowances, debts and places of all clients, and which of them belong to a client.
 //!
 //! These tables decide nothing. `relay/quota` holds and delays a client by what it finds here.
 
 mod buckets;
+mod debts;
 mod origins;
 mod places;
 
@@ -14,6 +15,8 @@ use gate::policy::{Policy, Quota, Selector};
 use tokio::time::Instant;
 
 pub(crate) use self::buckets::{Bucket, Buckets, Nanos, nanos_since};
+use self::debts::Debts;
+pub(crate) use self::debts::{Debt, DebtKeys, Debtor, OpenDebt};
 use self::origins::Origins;
 use self::places::Places;
 pub(crate) use self::places::{Leniency, NoPlace, Place, PlaceRequest};
@@ -22,6 +25,7 @@ pub(crate) use self::places::{Leniency, NoPlace, Place, PlaceRequest};
 #[derive(Debug)]
 pub(crate) struct QuotaUsage {
     pub(crate) buckets: Buckets,
+    pub(crate) debts: Debts,
     pub(crate) places: Arc<Places>,
     pub(crate) origins: Origins,
     pub(crate) hasher: RandomState,
@@ -32,6 +36,7 @@ impl Default for QuotaUsage {
     fn default() -> Self {
         Self {
             buckets: Buckets::default(),
+            debts: Debts::default(),
             places: Arc::default(),
             origins: Origins::default(),
             hasher: RandomState::new(),
@@ -50,6 +55,22 @@ impl QuotaUsage {
         let who = names.identities.first()?;
         let takes_over = names.takes_over && who.client.is_some();
         takes_over.then(|| self.hasher.hash_one((who.vhost, who.user, who.client)))
+    }
+
+    /// The keys for the debts of a client under a rule, within the allowance of this owner.
+    pub(crate) fn debt_keys(&self, quota: &Quota, owner: u64, names: &QuotaNames<'_>) -> DebtKeys {
+        let who = names.identities.first().copied().unwrap_or_default();
+        let peer = who.peer.map(|peer| peer.to_canonical());
+        let address = self.hasher.hash_one((quota, owner, peer));
+
+        // Only an MQTT id belongs to one client. Any other name is often shared by the replicas of an application.
+        let client = match self.holder(names) {
+            Some(holder) => self.hasher.hash_one((quota, owner, holder)),
+            None => self
+                .hasher
+                .hash_one((address, who.vhost, who.user, who.client)),
+        };
+        DebtKeys { client, address }
     }
 
     /// The rules that limit a client, each with the key of the allowance's owner.
@@ -93,14 +114,27 @@ impl QuotaUsage {
         self.places.lock().is_empty()
     }
 
-    /// Gives all allowances so much debt that it holds logins for this time.
-    pub(crate) fn hold_logins(&self, time: std::time::Duration) {
-        let time = self.start.elapsed() + time + std::time::Duration::from_secs(60);
-        self.buckets.set_paid_at(time.as_nanos() as u64);
+    /// Gives the loopback address so much debt that its logins are held for this time.
+    pub(crate) fn hold_logins(&self, policy: &Policy, time: std::time::Duration) {
+        let names = &QuotaNames {
+            identities: vec![gate::Identity {
+                peer: Some([127, 0, 0, 1].into()),
+                ..gate::Identity::default()
+            }],
+            by_token: Vec::new(),
+            syntax: gate::policy::AddressSyntax::Name,
+            takes_over: false,
+        };
+        for (quota, owner) in self.shares(policy, names) {
+            let keys = self.debt_keys(quota, owner, names);
+            self.debts
+                .hold_until(keys, self.now() + time.as_nanos() as u64);
+        }
     }
 
-    /// When all allowances are full again.
+    /// When all allowances would be full again, if they had been charged with the debts too.
     pub(crate) fn full_at(&self) -> Instant {
-        self.start + std::time::Duration::from_nanos(self.buckets.full_at())
+        let full_at = self.buckets.full_at().max(self.debts.full_at());
+        self.start + std::time::Duration::from_nanos(full_at)
     }
 }

@@ -59,6 +59,13 @@ impl Handshake {
         self.slot.iter_mut().for_each(UnidentifiedSlot::occupy);
     }
 
+    /// See [`UnidentifiedSlot::set_denied`].
+    pub(super) fn set_denied(&mut self, is_denied: bool) {
+        if let Some(slot) = &mut self.slot {
+            slot.set_denied(is_denied);
+        }
+    }
+
     /// Sets a new deadline for a rejected client to close its connection.
     pub(super) fn set_deadline(&mut self, deadline: Instant) {
         self.time.as_mut().reset(deadline);

@@ -56,7 +56,7 @@ pub(crate) use self::time_share::TimeShare;
 use crate::cli::Flags;
 pub use crate::compat::relay::*;
 use crate::memory::{Memory, Reservation};
-use crate::pending::{Silence, UnidentifiedSlot};
+use crate::pending::UnidentifiedSlot;
 use crate::services::Services;
 use crate::telemetry::Milestone;
 use crate::transport::Socket;
@@ -81,6 +81,12 @@ impl Relay {
     #[inline]
     fn memory(&self) -> &Memory {
         &self.services.memory
+    }
+
+    /// Whether the clients exceed `--max-connections`, if denied logins count too.
+    fn has_too_many_clients(&self) -> bool {
+        let most = self.flags.max_connections;
+        most > 0 && self.memory().connected() > most
     }
 
     /// The record of the next connection.
@@ -129,8 +135,9 @@ pub(crate) fn serve_client(
     let unidentified = &shared.services.pending_clients.unidentified;
     if let most @ 1.. = shared.flags.max_connections
         && others >= most
+        && others.saturating_sub(unidentified.denied()) >= most
         && let ceiling = Ceiling::new("--max-connections", most)
-        && !unidentified.close_silent(Silence::default(), ceiling)
+        && !unidentified.close_undenied(ceiling)
     {
         return record.close_early(Ending::ours(Reason::TooManyConnections), Some(ceiling));
     }

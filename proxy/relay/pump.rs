@@ -12,10 +12,11 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use gate::internal::{Recorder, RelayEvent, RelayGate};
+use gate::policy::Mode;
 use gate::{Ending, Meter, PerSide, Phase, Reason, Side};
 use tokio::time::Instant;
 
-use super::closing::{Closing, ClosingEvent, LingerStep, StreamState, TurnFacts};
+use super::closing::{Closing, ClosingEvent, DENIED, LingerStep, StreamState, TurnFacts};
 use super::directions::{Directions, SIDES};
 use super::forwarder::{Consequence, Forwarder, Pacer, Round, Source};
 use super::handshake::Handshake;
@@ -28,7 +29,7 @@ use super::watch::{ClientState, Watch};
 use super::{BrokerConnection, Counted, Relay};
 use crate::lifecycle::{Notices, ShutdownStage};
 use crate::memory::Rest;
-use crate::telemetry::{Incident, Milestone};
+use crate::telemetry::{Incident, Milestone, QuotaEvent};
 use crate::transport::{self, Socket, SocketOption};
 use crate::upstream::OwnConnectionEntry;
 
@@ -338,9 +339,7 @@ impl<S: Socket> Pump<S> {
                 // A silent connection would otherwise keep the old rules in memory.
                 self.gate.refresh();
                 self.record.limits_reloaded(meter);
-                let (connection, _) = self.record.client();
-                let pacer = self.directions.pacer();
-                Pacer::apply_rules(pacer, &self.shared, connection, &mut *self.gate);
+                self.apply_rules();
             }
             // New limits no longer matter.
             ShutdownStage::Draining => {
@@ -349,6 +348,44 @@ impl<S: Socket> Pump<S> {
             }
             ShutdownStage::Cut => self.handle(ClosingEvent::DrainTimedOut),
         }
+    }
+
+    /// Applies the rules about whole clients. The pacer decides on a login that it holds, or has not seen yet.
+    fn apply_rules(&mut self) {
+        let pacer = self.directions.pacer().as_deref();
+        let is_held = pacer.is_some_and(Pacer::is_held);
+        let was_denied = self.closing.is_denied() || pacer.is_some_and(Pacer::is_denied);
+        let enforces = || self.shared.settings().policy.mode() == Mode::Enforce;
+
+        match self.gate.denial().filter(|_| enforces()) {
+            // The connection is ending already.
+            _ if was_denied && !is_held => {}
+            Some(rule) if !is_held => self.deny(rule),
+            // A denied login has not counted for `--max-connections`. Its library tries again.
+            None if was_denied && self.shared.has_too_many_clients() => {
+                self.handle(ClosingEvent::HandshakeFailed(DENIED));
+            }
+            _ => {
+                let (connection, _) = self.record.client();
+                let pacer = self.directions.pacer();
+                Pacer::apply_rules(pacer, &self.shared, connection, &mut *self.gate);
+            }
+        }
+    }
+
+    /// Ends the connection of a client that `--deny` matches. Its waiting messages are dropped.
+    fn deny(&mut self, rule: Arc<str>) {
+        if self.gate.ending().is_some() || self.closing.stream(Side::Client) != StreamState::Open {
+            return;
+        }
+
+        self.gate.deny_client(&rule, DENIED);
+        if let Some(pacer) = self.directions.pacer() {
+            pacer.deny();
+        }
+        self.handle(ClosingEvent::Denied);
+        self.record
+            .restrained(vec![QuotaEvent::denial(rule)], &*self.gate);
     }
 
     /// Runs the directions until nothing lets them move again. Fails if the broker has refused TLS.
@@ -460,9 +497,7 @@ impl<S: Socket> Pump<S> {
         match consequence {
             Consequence::None | Consequence::RunAgain => {}
             Consequence::Exempt => *self.directions.pacer() = None,
-            Consequence::Rejected => {
-                self.end_without_broker(Ending::ours(Reason::TooManyConnections));
-            }
+            Consequence::Rejected(ending) => self.end_without_broker(ending),
         }
         consequence != Consequence::None
     }
@@ -507,11 +542,17 @@ impl<S: Socket> Pump<S> {
 
         handshake.update(info.phase, has_spoken, self.closing.is_lingering());
         let pacer = self.directions.pacer();
-        if pacer.as_ref().is_some_and(|pacer| pacer.holds_names()) {
+        if pacer.as_deref().is_some_and(Pacer::holds_names) {
             handshake.allow_eviction();
         }
+        let is_denied = pacer.as_deref().is_some_and(Pacer::is_denied);
+        handshake.set_denied(is_denied);
 
         if let Poll::Ready(ending) = handshake.poll(cx) {
+            // A denied client that makes room is no sign of a shortage.
+            if is_denied {
+                return self.handle(ClosingEvent::HandshakeFailed(DENIED));
+            }
             self.record
                 .exceeded(handshake.exceeded(), Some(&*self.gate));
             self.handle(ClosingEvent::HandshakeFailed(ending));

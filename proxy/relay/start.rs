@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
-use gate::internal::{RelayGate, SocketFacts, tolerates_unknown};
+use gate::internal::{RelayGate, SocketFacts, deniable, tolerates_unknown};
 use gate::policy::Mode;
 use gate::protocols::{OnUnknown, Opaque, Opening, ProtocolChoice};
 use gate::{Ending, PerSide, Reason, Side};
@@ -233,7 +233,7 @@ pub(super) async fn start_relay<'a, S: Socket + Send + 'a>(
             greeted = detect_protocol(shared, &mut client, &mut source, opening, sockets) => greeted,
             () = await_greeting(shared, &mut dial, &mut dialled, &mut greeting),
                 if !sockets.is_remote => {
-                Ok((None, Box::new(Opaque::default()) as Box<dyn RelayGate>))
+                Ok((None, deniable(Opaque::default(), opening)))
             }
         }
     };
@@ -420,7 +420,7 @@ async fn detect_protocol<S: Socket>(
             }
             (Detection::Unknown, _) if sockets.is_remote => Reason::UnknownProtocol,
             (Detection::Unknown, OnUnknown::Forward) if !may_carry_messages(source.input()) => {
-                return Ok((None, Box::new(Opaque::default())));
+                return Ok((None, deniable(Opaque::default(), opening)));
             }
             // Observing closes no connection.
             (Detection::Unknown, on_unknown)
@@ -428,7 +428,7 @@ async fn detect_protocol<S: Socket>(
                     || on_unknown == OnUnknown::Forward && policy.only_observes()
                     || tolerates_unknown(policy) && is_unknown_to_all(source.input()) =>
             {
-                return Ok((None, Box::new(Opaque::observing(opening.settings))));
+                return Ok((None, deniable(Opaque::observing(opening.settings), opening)));
             }
             (Detection::Unknown, _) => Reason::UnknownProtocol,
         };

@@ -7,7 +7,7 @@
 //! logins of several devices with one id and release them together, so that each cuts off the one before it.
 //!
 //! Anybody can send a name. So until the broker has accepted a connection, it replaces no entry of an accepted one, and
-//! delays only logins with its own address and password. Those have to wait, because some clients publish and leave
+//! delays only logins with its own address and credentials. Those have to wait, because some clients publish and leave
 //! without reading the CONNACK.
 
 use std::future::poll_fn;
@@ -47,15 +47,15 @@ impl Takeover {
         gate: &mut dyn RelayGate,
         record: &mut ConnectionRecord,
     ) -> Option<Self> {
-        let password = gate.takeover_password()?;
+        let credentials = gate.takeover_credentials()?;
         let registry = &shared.services.pending_clients.logins;
         let (_, peer) = record.client();
         let names = gate.identity();
         let client = registry.key((broker, names.vhost, names.user, names.client));
-        let claim = registry.key((client, peer.ip(), password));
+        let claim = registry.key((client, peer.ip(), credentials));
 
         let task = poll_fn(|cx| Poll::Ready(cx.waker().clone())).await;
-        let (registration, unaccepted) = registry.register(claim, password, task);
+        let (registration, unaccepted) = registry.register(claim, credentials, task);
 
         // The wait is a part of `--connect-timeout`, and must leave time for the dial.
         let deadline = Instant::now() + MAX_WAIT.min(shared.flags.connect_timeout / 2);
@@ -195,3 +195,39 @@ const MIN_SILENCE: Duration = Duration::from_millis(250);
 const READ_TIME: Duration = Duration::from_millis(40);
 /// The time between two looks at the sockets while a login waits.
 const LOOK_PAUSE: Duration = Duration::from_millis(20);
+
+#[cfg(test)]
+mod tests {
+    use gate::internal::{ALL_PROTOCOLS, Recorder, SocketFacts};
+    use gate::protocols::Opening;
+    use support::mqtt::{Connect, Version};
+
+    use super::*;
+    use crate::relay::tests::with_rate;
+
+    #[test]
+    fn a_login_repeats_only_the_credentials_with_its_own_certificate() {
+        let kind = gate::policy::QuotaKind::Messages;
+        let shared = with_rate(kind, 1, MAX_WAIT, gate::policy::Mode::Enforce);
+        let credentials = |subject| {
+            let opening = Opening {
+                settings: &shared.settings(),
+                peer: [127, 0, 0, 1].into(),
+                server_name: None,
+                subject,
+            };
+            let mqtt = ALL_PROTOCOLS.iter().find(|it| it.name == "mqtt").unwrap();
+            let mut gate = (mqtt.open)(&opening, SocketFacts::default());
+            let mut record = shared.new_record((opening.peer, 1).into());
+            let meter = &mut gate::Meter::default();
+            let connect = Connect::new(Version::V5, "device").encode();
+            let recorder = &mut Recorder::new(meter, &mut *record);
+            gate.step(Side::Client, &connect, recorder, &mut Vec::new());
+            gate.takeover_credentials().unwrap()
+        };
+
+        let first = credentials(Some("CN=a"));
+        let repeats = [Some("CN=a"), Some("CN=b"), None].map(|it| credentials(it).repeat(first));
+        assert_eq!(repeats, [true, false, false]);
+    }
+}

@@ -83,7 +83,7 @@ declare_metrics! {
     state_usable: IntGauge = "sizegate_state_usable";
     /// Deprecated: always 0.
     held: IntGauge = "sizegate_held_bytes";
-    /// Messages that a rate delayed, and clients that a connection limit held.
+    /// Messages that a rate delayed, and clients that were held or denied.
     throttled: IntCounterVec = "sizegate_throttled_total" ["event", "rule"];
     /// 1 while sizegate shuts down, else 0.
     draining: IntGauge = "sizegate_draining";

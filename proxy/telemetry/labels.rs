@@ -5,6 +5,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use gate::internal::denials;
 use gate::policy::{Direction, Policy};
 use prometheus::IntCounterVec;
 use prometheus::core::Collector;
@@ -65,12 +66,22 @@ pub(super) fn follow_quotas(throttled: &IntCounterVec, policy: &Policy) {
             .flat_map(|it| it.usage())
             .map(|(quota, _)| quota)
     };
+    let denied = || {
+        let all = denials(policy).into_iter().flat_map(|it| it.usage());
+        all.map(|(rule, _)| without_signatures(&rule.text))
+    };
     let rules = quotas().map(|quota| without_signatures(&quota.rule));
+    let rules = rules.chain(denied());
     let rules = Vec::from_iter(rules.chain([OTHER.to_owned()]));
     remove_unlisted(throttled, "rule", &rules, |count| count == 0.0);
     for quota in quotas().filter(|quota| quota.amount > 0).take(MAX_QUOTAS) {
         for event in Restraint::events_of(quota.kind) {
             throttled.with_label_values(&[event, &*without_signatures(&quota.rule)]);
+        }
+    }
+    for rule in denied().take(MAX_QUOTAS) {
+        for event in Restraint::events_of_denial() {
+            throttled.with_label_values(&[event, &*rule]);
         }
     }
 }

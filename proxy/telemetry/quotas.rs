@@ -1,15 +1,17 @@
-//! The log lines and counters for delayed and held clients.
+//! The log lines and counters for delayed, held and denied clients.
 
-use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::{Arc, Weak};
 
 use gate::policy::{Identity, Mode, QuotaKind};
 
 use super::MetricRegistry;
 use super::report::connection_line;
 use crate::names::{ConnectionFields, without_signatures};
+use crate::quotas::{Debtor, OpenDebt};
 use crate::traffic::{ProblemKind, Traffic};
 
-/// What a rate or a connection limit has done to a client, or would have in a dry run.
+/// What a rate, a connection limit or `--deny` has done to a client, or would have in a dry run.
 #[derive(Debug)]
 pub(crate) struct QuotaEvent {
     pub(crate) restraint: Restraint,
@@ -17,15 +19,19 @@ pub(crate) struct QuotaEvent {
     pub(crate) mode: Mode,
     /// Whether it gets a log line as well as a count.
     pub(crate) is_logged: bool,
+    /// The debt, if that is the cause.
+    pub(crate) debt: Option<OpenDebt>,
+    /// The client's bytes that wait for a rate, for as long as it is connected.
+    pub(crate) backlog: Option<Weak<AtomicUsize>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Restraint {
     /// A message waits.
     Delayed,
-    /// The client waits for a place.
+    /// The client's login waits for a place, or for a debt.
     Held,
-    /// No place became free in time.
+    /// It has waited too long.
     HoldExpired,
     /// The read-ahead is full. A dry run names a rate whose burst would hold the backlog.
     Overflow(Option<String>),
@@ -34,17 +40,28 @@ pub(crate) enum Restraint {
     Ended(Option<u64>),
     /// All clients under a default have the address of this one, and so share one allowance.
     OneAddress,
+    /// `--deny` holds its login, or ends its connection.
+    Denied,
 }
 
 impl Restraint {
     /// The values of the label `event` that a quota of this kind can cause.
     pub(super) fn events_of(kind: QuotaKind) -> impl Iterator<Item = &'static str> {
-        let restraints: &[Self] = match kind {
+        let restraints: &'static [Self] = match kind {
             QuotaKind::Connections => &[Self::Held, Self::HoldExpired],
             QuotaKind::Messages | QuotaKind::Bytes => {
                 &[Self::Delayed, Self::Overflow(None), Self::Ended(None)]
             }
         };
+        Self::events(restraints)
+    }
+
+    /// The values of that label for a rule of `--deny`.
+    pub(super) fn events_of_denial() -> impl Iterator<Item = &'static str> {
+        Self::events(&[Self::Denied])
+    }
+
+    fn events(restraints: &'static [Self]) -> impl Iterator<Item = &'static str> {
         let words =
             |restraint: &Self| [Mode::Enforce, Mode::DryRun].map(|mode| restraint.words(mode));
         restraints
@@ -65,12 +82,35 @@ impl Restraint {
             (Self::Overflow(_), Mode::DryRun) => ("would-fill", "read-ahead would be full"),
             (Self::HoldExpired, _) => ("closed", "held client closed"),
             (Self::Ended(_), _) => ("ended-delayed", "connection ended while delayed"),
+            (Self::Denied, Mode::Enforce) => ("denied", ProblemKind::Denied.name()),
+            (Self::Denied, Mode::DryRun) => ("would-deny", ProblemKind::WouldBeDenied.name()),
             (Self::OneAddress, _) => return None,
         })
     }
 }
 
 impl QuotaEvent {
+    /// The end of a connection that a reload has denied.
+    pub(crate) fn denial(rule: Arc<str>) -> Self {
+        Self {
+            restraint: Restraint::Denied,
+            rule,
+            mode: Mode::Enforce,
+            is_logged: true,
+            debt: None,
+            backlog: None,
+        }
+    }
+
+    pub(crate) fn is_denial(&self) -> bool {
+        self.restraint == Restraint::Denied && self.mode == Mode::Enforce
+    }
+
+    /// Whether its rule closes the connection.
+    pub(crate) fn closes(&self) -> bool {
+        self.is_denial() || self.restraint == Restraint::HoldExpired
+    }
+
     /// Counts and logs the event, and lists it in `sizegate top`.
     #[cold]
     pub(crate) fn report(
@@ -88,6 +128,9 @@ impl QuotaEvent {
         throttled
             .with_label_values(&[event, &without_signatures(rule)])
             .inc();
+        if self.restraint == Restraint::Denied {
+            return self.report_denial(traffic, fields);
+        }
         if !self.is_logged {
             return;
         }
@@ -97,14 +140,46 @@ impl QuotaEvent {
             Restraint::Overflow(burst) => (None, None, burst.as_deref()),
             _ => (None, None, None),
         };
-        let detail = burst.map_or(rule.to_owned(), |burst| {
-            format!("{rule}; {burst} would hold the backlog")
-        });
+        let hint = self.debt.map(|debt| debt_hint(debt.debtor));
+        let detail = match (burst, hint) {
+            (Some(burst), _) => format!("{rule}; {burst} would hold the backlog"),
+            (None, Some(hint)) => format!("{rule}; {hint}"),
+            (None, None) => rule.to_owned(),
+        };
 
-        traffic
-            .problems()
-            .add(ProblemKind::Quota(message), fields, &detail);
-        connection_line!(warn, fields, rule, lost_bytes, lost, burst, "{message}");
+        let kind = ProblemKind::Quota(message);
+        match (&self.restraint, &self.backlog) {
+            (Restraint::Delayed, Some(backlog)) => {
+                let problems = traffic.problems();
+                problems.add_with_backlog(kind, fields, &detail, backlog);
+            }
+            _ => traffic.problems().add(kind, fields, &detail),
+        }
+
+        let debt_seconds = self.debt.map(|debt| debt.left.as_secs_f64().ceil() as u64);
+        connection_line!(
+            warn,
+            fields,
+            rule,
+            lost_bytes,
+            lost,
+            burst,
+            debt_seconds,
+            hint,
+            "{message}"
+        );
+    }
+
+    /// All clients of one rule are one problem, and get one line a minute.
+    fn report_denial(&self, traffic: &Traffic, fields: &ConnectionFields<'_>) {
+        let kind = match self.mode {
+            Mode::Enforce => ProblemKind::Denied,
+            Mode::DryRun => ProblemKind::WouldBeDenied,
+        };
+        let rule = &*self.rule;
+        if let Some(connections) = traffic.problems().add_denied(&kind, fields, rule) {
+            connection_line!(warn, fields, rule, connections, "{kind}");
+        }
     }
 
     /// This concerns the configuration, so it names no client, and has no count.
@@ -124,5 +199,16 @@ impl QuotaEvent {
             &format!("{rule}: {hint}"),
         );
         connection_line!(warn, fields, rule, hint, "{message}");
+    }
+}
+
+fn debt_hint(debtor: Debtor) -> &'static str {
+    match debtor {
+        Debtor::Client => {
+            "this client is in debt, because its backlog has passed without the rate's delay"
+        }
+        Debtor::Address => {
+            "this IP address is in debt, because the backlogs of several client ids have passed without the rate's delay"
+        }
     }
 }

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 
-use gate::internal::{AnyRule, Choice, Relevance, explain_action, explain_quotas, syntaxes_of};
+use gate::internal::{
+    AnyRule, Choice, Relevance, denials, denying_rule, explain_action, explain_quotas, syntaxes_of,
+};
 use gate::policy::{
     AddressSyntax, Direction, Explanation, Identity, Limit, Mode, OnOversize, Question,
 };
@@ -220,11 +222,33 @@ impl Setup {
             paragraphs.push(format!("over the limit: {action}, set by {rule}{others}"));
         }
 
+        // A denial comes first, because no other rule then matters.
+        paragraphs.splice(..0, self.denial(message));
+
         if spec.mode == Mode::DryRun {
             paragraphs.push("--dry-run: larger messages are logged and forwarded".to_owned());
         }
         paragraphs.extend(self.first_warnings(&paragraphs.join("\n")));
         paragraphs.join("\n\n")
+    }
+
+    /// Whether `--deny` matches the client in any protocol; none without such a rule.
+    fn denial(&self, message: &Message) -> Option<String> {
+        let policy = &self.settings.policy;
+        denials(policy)?;
+        let mut syntaxes = syntaxes_of(self.flags.protocol).into_iter();
+        let rule = syntaxes.find_map(|syntax| {
+            let question = self.question(message, Direction::ToBroker, syntax);
+            denying_rule(policy, &question.who, question.known_as, syntax)
+        });
+
+        Some(match (rule, policy.mode()) {
+            (Some(rule), Mode::Enforce) => format!("login: denied by {rule}"),
+            (Some(rule), Mode::DryRun) => {
+                format!("login: would be denied by {rule}, but this is a dry run")
+            }
+            (None, _) => "login: no rule of --deny matches these names".to_owned(),
+        })
     }
 
     /// A few warnings about rules. Those about a rule that the answer names come first.

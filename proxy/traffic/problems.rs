@@ -5,7 +5,8 @@
 //! Each kind has a maximum of its own, so a flood of one kind hides no other.
 
 use std::net::IpAddr;
-use std::sync::{Mutex, MutexGuard};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Mutex, MutexGuard, Weak};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -28,6 +29,9 @@ struct Problem {
     at: Instant,
     /// When a warning was last due. Most kinds ignore this, and are logged each time.
     logged_at: Option<Instant>,
+    /// The waiting bytes of each delayed connection. Each entry belongs to an open connection, or to one that has ended
+    /// since the problem last happened.
+    backlogs: Vec<Weak<AtomicUsize>>,
 }
 
 impl Problem {
@@ -37,7 +41,15 @@ impl Problem {
             report,
             at: Instant::now(),
             logged_at: None,
+            backlogs: Vec::new(),
         }
+    }
+
+    /// None unless bytes wait.
+    fn waiting_bytes(&self) -> Option<u64> {
+        let open = self.backlogs.iter().filter_map(Weak::upgrade);
+        let sum: usize = open.map(|bytes| bytes.load(Relaxed)).sum();
+        (sum > 0).then_some(sum as u64)
     }
 
     /// Whether a warning is due, given the time of the last one. If so, it counts as logged.
@@ -69,6 +81,9 @@ pub(crate) struct ProblemReport {
     pub(crate) text: String,
     /// How often it happened.
     pub(crate) count: u64,
+    /// The bytes of a delayed client that wait in sizegate now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) waiting_bytes: Option<u64>,
     /// The time since it last happened.
     pub(crate) age_seconds: u64,
     /// The node that has had it, if the facts are from snapshots.
@@ -86,6 +101,7 @@ impl ProblemReport {
             peer: None,
             text: bounded(text).into_owned(),
             count: 1,
+            waiting_bytes: None,
             age_seconds: 0,
             node: None,
         }
@@ -106,7 +122,11 @@ impl ProblemReport {
 
     fn is_like(&self, other: &Self) -> bool {
         (&self.kind, &self.client, &self.text) == (&other.kind, &other.client, &other.text)
-            && (self.client.is_some() || self.peer == other.peer)
+            && (self.client.is_some() || self.peer == other.peer || self.is_denial())
+    }
+
+    fn is_denial(&self) -> bool {
+        self.is(&ProblemKind::Denied) || self.is(&ProblemKind::WouldBeDenied)
     }
 }
 
@@ -116,6 +136,48 @@ impl ProblemList {
     pub(crate) fn add(&self, kind: ProblemKind, fields: &ConnectionFields<'_>, text: &str) {
         let problem = ProblemReport::of_client(&kind, fields, text);
         self.count(kind, problem);
+    }
+
+    /// Records the delay of a client. The problem then follows the bytes that wait.
+    pub(crate) fn add_with_backlog(
+        &self,
+        kind: ProblemKind,
+        fields: &ConnectionFields<'_>,
+        text: &str,
+        backlog: &Weak<AtomicUsize>,
+    ) {
+        let report = ProblemReport::of_client(&kind, fields, text);
+        self.count(kind, report.clone());
+
+        // A connection's bytes belong only to its latest problem.
+        for known in lock(&self.0).iter_mut() {
+            let is_other = |other: &Weak<_>| other.strong_count() > 0 && !other.ptr_eq(backlog);
+            known.backlogs.retain(is_other);
+            if known.report.is_like(&report) {
+                known.backlogs.push(Weak::clone(backlog));
+            }
+        }
+    }
+
+    /// Records a client that a rule of `--deny` matches. All clients of one rule are one problem. If a warning is due,
+    /// returns the count of that problem.
+    pub(crate) fn add_denied(
+        &self,
+        kind: &ProblemKind,
+        fields: &ConnectionFields<'_>,
+        rule: &str,
+    ) -> Option<u64> {
+        let report = ProblemReport {
+            peer: Some(fields.peer.ip()),
+            ..ProblemReport::new(kind.name(), rule)
+        };
+        if !self.count(kind.clone(), report.clone()) {
+            return None;
+        }
+
+        let list = lock(&self.0);
+        let known = list.iter().find(|known| known.report.is_like(&report));
+        Some(known.map_or(1, |known| known.report.count))
     }
 
     /// Records a login that the broker has refused. Its text has the claimed name, so that each view shows that.
@@ -182,10 +244,12 @@ impl ProblemList {
         let mut list = self.current();
         let is_of_kind = |known: &Problem| known.report.is(&kind);
         let mut logged_at = None;
+        let mut backlogs = Vec::new();
         if let Some(at) = list.iter().position(|known| known.report.is_like(&report)) {
             let earlier = list.remove(at);
             report.count += earlier.report.count;
             logged_at = earlier.logged_at;
+            backlogs = earlier.backlogs;
         } else if list.iter().filter(|known| is_of_kind(known)).count() >= MAX_OF_KIND
             && let Some(oldest) = list.iter().position(is_of_kind)
         {
@@ -193,6 +257,7 @@ impl ProblemList {
         }
 
         let mut problem = Problem::new(kind, report);
+        problem.backlogs = backlogs;
         let is_due = problem.take_warning(logged_at);
         list.push(problem);
         is_due
@@ -241,6 +306,7 @@ impl ProblemList {
     pub(crate) fn report(&self) -> Vec<ProblemReport> {
         let aged = |problem: &Problem| ProblemReport {
             age_seconds: problem.at.elapsed().as_secs(),
+            waiting_bytes: problem.waiting_bytes(),
             ..problem.report.clone()
         };
         let mut problems: Vec<_> = self.current().iter().rev().map(aged).collect();

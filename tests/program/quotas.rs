@@ -7,7 +7,7 @@ use crate::support::{
     Conversation, From, PROTOCOLS, Peer, amqp091, field, greeting, message, pass, program,
 };
 
-fn counts(conversation: &Conversation, event: &str, count: usize) {
+pub(crate) fn counts(conversation: &Conversation, event: &str, count: usize) {
     let sidecar = &conversation.sidecar;
     sidecar.metric_becomes(
         "sizegate_throttled_total",
@@ -25,13 +25,16 @@ fn ping(protocol: &str) -> &'static [u8] {
     }
 }
 
-fn messages(protocol: &str, ids: std::ops::Range<u32>) -> Vec<u8> {
+pub(crate) fn messages(protocol: &str, ids: std::ops::Range<u32>) -> Vec<u8> {
     ids.flat_map(|id| message(protocol, id, 20_000 + id as usize))
         .collect()
 }
 
 /// A sizegate with a limits file, and a function that replaces the file.
-fn with_file(text: &str, flags: &[&str]) -> (Conversation, impl Fn(&Conversation, &str) + use<>) {
+pub(crate) fn with_file(
+    text: &str,
+    flags: &[&str],
+) -> (Conversation, impl Fn(&Conversation, &str) + use<>) {
     let file = NamedTempFile::new().unwrap();
     std::fs::write(&file, text).unwrap();
     let own = ["--limits-file", file.path().to_str().unwrap()];
@@ -219,7 +222,7 @@ fn a_refused_message_uses_nothing_up() {
 }
 
 /// A client that has sent its names, the broker's end if there is one, and the frame with the names.
-fn named(conversation: &Conversation, protocol: &str) -> (Peer, Option<Peer>, Vec<u8>) {
+pub(crate) fn named(conversation: &Conversation, protocol: &str) -> (Peer, Option<Peer>, Vec<u8>) {
     let mut steps = greeting(protocol);
     match protocol {
         "mqtt" => steps = vec![(From::Client, Connect::new(Version::V5, "other").encode())],
@@ -249,16 +252,30 @@ fn a_client_over_the_limit_is_admitted_when_a_place_frees() {
 }
 
 #[test]
-fn the_debt_of_a_client_that_has_left_holds_the_next_login() {
+fn the_debt_of_a_client_that_has_left_holds_its_next_login_and_the_log_names_it() {
     for protocol in PROTOCOLS {
         let conversation =
-            Conversation::start(&["--rate=peer:127.0.0.1=1msg/1h", "--connect-timeout=1h"]);
+            Conversation::start(&["--rate=peer:127.0.0.1=1msg/1h", "--connect-timeout=1s"]);
         let (mut client, mut broker) = conversation.greeted(protocol);
         client.send(messages(protocol, 0..3));
         client.end();
         broker.expect(messages(protocol, 0..3), "the backlog");
-        let _next = named(&conversation, protocol);
-        counts(&conversation, "held", 1);
+
+        let _next = match protocol {
+            "mqtt" => {
+                let _other = conversation.client(Version::V5, "other");
+                let mut same = conversation.connect();
+                same.send(&greeting(protocol)[0].1);
+                (same, None, Vec::new())
+            }
+            _ => named(&conversation, protocol),
+        };
+        for message in ["client held", "held client closed"] {
+            let line = conversation.sidecar.nth_line(message, 1);
+            let seconds: u64 = field(&line, "debt_seconds").parse().unwrap();
+            assert!((60..=120).contains(&seconds), "{line}");
+            assert!(field(&line, "hint").contains("this client is in debt"));
+        }
     }
 }
 

@@ -213,7 +213,7 @@ fn a_quota_that_looks_like_a_further_limit_names_the_one_that_it_lifts() {
     }
     for exceptions in [
         "--connections=user:*=2 --connections=user:bob=1 --connections=vhost:a,user:*=1",
-        "--connections=vhost:shop=3 --connections=user:admin*=0 --connections=user:bob=9",
+        "--connections=vhost:shop=3 --connections=user:admin*=none --connections=user:bob=9",
         "--connections=vhost:shop=3 --connections=vhost:lab,user:*=2",
         "--connections=9 --connections=user:*=2 --rate=9msg/s --rate=1Mi/s --rate=client:*=1msg/s",
         "--group=*/g=a --connections=group:*/g=3 --connections=user:x*=2",

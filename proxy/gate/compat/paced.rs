@@ -89,7 +89,8 @@ impl<P: FrameHandler> Paced for Adapter<P> {
     }
 
     fn client_turned_away(&mut self, rule: &str) -> bool {
-        RelayGate::reject_client(&mut self.gate, rule)
+        let ending = crate::Ending::ours(crate::Reason::TooManyConnections);
+        RelayGate::reject_client(&mut self.gate, rule, ending)
     }
 
     fn identities(&self) -> (Vec<Identity<'_>>, AddressSyntax) {

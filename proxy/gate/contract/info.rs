@@ -77,3 +77,19 @@ pub struct DropFacts {
     /// The size of the client's largest lost message, if a limit might have refused it; otherwise 0.
     pub largest_oversized: u64,
 }
+
+/// Shows whether a login comes from the client of an earlier connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Credentials {
+    /// A hash of the password, and of the subject of the certificate.
+    pub hash: u32,
+    /// Whether the broker judges the login by these alone, and not by a further exchange.
+    pub are_complete: bool,
+}
+
+impl Credentials {
+    /// Whether a broker that has accepted `earlier` can be expected to accept these.
+    pub fn repeat(self, earlier: Self) -> bool {
+        self.are_complete && self == earlier
+    }
+}

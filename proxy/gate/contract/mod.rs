@@ -22,7 +22,7 @@ mod step;
 pub use ceiling::Ceiling;
 pub(crate) use event::{BrokerLimit, GateEvent, LimitSign, LoginReport, Notice, RelayEvent};
 pub(crate) use hints::{Hints, MissedAnswer, Remedy};
-pub(crate) use info::{DropFacts, GateInfo, SocketFacts};
+pub(crate) use info::{Credentials, DropFacts, GateInfo, SocketFacts};
 #[doc(hidden)]
 pub use login::{LoginOutcome, LoginRefusal};
 pub use meter::{Histogram, Meter, NotAccepted, OwnChanges, OwnMetric, OwnMetricKind, Refusal};

@@ -2,11 +2,12 @@
 //!
 //! `walk/walker.rs` implements it once for all protocols. The defaults are those of a gate that reads no frames.
 
+use std::sync::Arc;
 use std::time::Instant;
 
 use super::{
-    ConsumedQueues, ConsumerStatus, DropFacts, Ending, FrameKind, GateEvent, GateInfo, Identity,
-    Limits, Outline, QuotaNames, Recorder, RelayEvent, ShutdownCommand, Side, Step,
+    ConsumedQueues, ConsumerStatus, Credentials, DropFacts, Ending, FrameKind, GateEvent, GateInfo,
+    Identity, Limits, Outline, QuotaNames, Recorder, RelayEvent, ShutdownCommand, Side, Step,
 };
 
 /// Decides on each byte between the two sides of one connection.
@@ -18,7 +19,7 @@ use super::{
 /// | --- | --- |
 /// | in each turn, while a side has input or `pending` is true | `step`, and carries it out |
 /// | while it drops bytes | `lost_of`, `drop_unseen`, `refused_ahead`, and at the end `drop_facts` |
-/// | under a rate or a connection limit | `quota_names`, and `outline` before a step |
+/// | under a rate, a connection limit or `--deny` | `quota_names` and `denial`, and `outline` before a step |
 /// | at the end of each turn | `poll_event`, `next_tick`, and at that time `tick` |
 /// | at a shutdown, or when the client has gone | `shut_down` or `client_left`; further steps follow |
 /// | once at the end, in this order | `discard`, `handle_event` with the ending, `finish` |
@@ -70,8 +71,8 @@ pub trait RelayGate: Send {
         Identity::default()
     }
 
-    /// A hash of the client's password; none unless the broker closes an earlier connection with the same client id.
-    fn takeover_password(&self) -> Option<u32> {
+    /// What the client has logged in with; none unless the broker closes an earlier connection with the same client id.
+    fn takeover_credentials(&self) -> Option<Credentials> {
         None
     }
 
@@ -143,9 +144,17 @@ pub trait RelayGate: Send {
 
     /// The held frame with the client's names is dropped, because of this rule. Returns whether the gate ends the
     /// connection with a text.
-    fn reject_client(&mut self, _rule: &str) -> bool {
+    fn reject_client(&mut self, _rule: &str, _ending: Ending) -> bool {
         false
     }
+
+    /// The rule of `--deny` that matches the client, once its names are known. That holds in a dry run too.
+    fn denial(&self) -> Option<Arc<str>> {
+        None
+    }
+
+    /// Ends the connection of a client whose login has been forwarded, because of this rule. No further message passes.
+    fn deny_client(&mut self, _rule: &str, _ending: Ending) {}
 
     // The end of the connection.
 

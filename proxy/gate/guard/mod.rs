@@ -41,8 +41,8 @@ use self::names::Names;
 pub(crate) use self::open_numbers::{Jobs, OpenNumbers};
 use crate::contract::{
     BrokerLimit, Ceiling, Ending, GateEvent, GateInfo, Hints, Identity, Limits, LoginRefusal,
-    LoginReport, Notice, PeerClose, PerSide, QuotaNames, Reason, Recorder, Refusal, Remedy, Side,
-    SocketFacts, Standing, VerdictKind,
+    LoginReport, Notice, PeerClose, PerSide, Phase, QuotaNames, Reason, Recorder, Refusal, Remedy,
+    Side, SocketFacts, Standing, VerdictKind,
 };
 use crate::flags::GateFlags;
 use crate::policy::{AddressSyntax, Mode, OnOversize};
@@ -179,6 +179,21 @@ impl Guard {
             syntax: self.grammar.addresses,
             takes_over: self.grammar.takes_over,
         }
+    }
+
+    /// See [`RelayGate::denial`](crate::contract::RelayGate::denial).
+    pub(crate) fn denial(&self) -> Option<Arc<str>> {
+        // Further names may follow, unless the handshake can no longer be read.
+        if self.limits.is_none() && self.phase() != Phase::Accepted {
+            return None;
+        }
+        self.names
+            .denial(&self.settings.policy, self.grammar.addresses)
+    }
+
+    /// The subject of the client's certificate.
+    pub(crate) fn subject(&self) -> Option<&str> {
+        self.names.subject.as_deref()
     }
 
     /// The guard's part of the state of the connection.

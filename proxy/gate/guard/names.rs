@@ -159,6 +159,14 @@ impl Names {
         names.others.iter().fold(limits, Limits::or_known_as)
     }
 
+    /// The rule that denies the client. It also sees an id that the broker has assigned, because the log shows that.
+    pub(super) fn denial(&self, policy: &Policy, syntax: AddressSyntax) -> Option<Arc<str>> {
+        policy.options.denials.as_ref()?;
+        let mut names = self.all(syntax);
+        names.own.client = self.client.as_deref();
+        policy.deny(&names)
+    }
+
     /// The names with the user that a token has left unproven; none if there is no such user.
     pub(super) fn unproven(&self) -> Option<Identity<'_>> {
         let subject = self.token.as_ref()?.subject.as_deref();

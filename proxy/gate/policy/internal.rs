@@ -9,6 +9,7 @@ pub use super::analysis::{
 pub use super::compat::{Guard, Guard as GuardRule};
 use super::decide::client_rules::ClientNames;
 pub use super::decide::client_rules::ClientRule;
+pub use super::decide::denials::Denials;
 pub use super::decide::quota::Share;
 pub use super::decide::usage::{
     JudgedMessage, SetBy, count_message, known_up_to, near_address_limit, restate_usage,
@@ -72,6 +73,26 @@ pub fn is_unadvertised(policy: &Policy, who: &Identity<'_>, syntax: AddressSynta
         others: Vec::new(),
         syntax,
     })
+}
+
+/// The rules of `--deny`, if there are any.
+pub fn denials(policy: &Policy) -> Option<&Denials> {
+    policy.options.denials.as_ref()
+}
+
+/// The rule that denies a client with these names, or with the other reading of them. It is not marked as applied.
+pub fn denying_rule<'a>(
+    policy: &'a Policy,
+    who: &Identity<'_>,
+    known_as: Option<Identity<'_>>,
+    syntax: AddressSyntax,
+) -> Option<&'a str> {
+    let names = ClientNames {
+        own: *who,
+        others: known_as.into_iter().collect(),
+        syntax,
+    };
+    policy.denying_rule(&names).map(|text| &**text)
 }
 
 /// The limit of messages without a rule.

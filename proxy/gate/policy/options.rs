@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
 use super::decide::client_rules::ClientRule;
+use super::decide::denials::Denials;
 use super::{Both, Clients, Limit, OnOversize, Policy, PolicySpec, Quotas, SizeRules, rule_set};
 use crate::flags::GateFlags;
 
@@ -23,6 +24,8 @@ pub struct ClientRules<'a> {
 pub struct PolicyOptions {
     /// The rules for rates and connections.
     pub quotas: Option<Quotas>,
+    /// The rules of `--deny`.
+    pub denials: Option<Denials>,
     /// The least limit of a management address that no rule names.
     pub management: Option<Limit>,
     /// Whether control data that is only streamed may be as large as the messages of its client.

@@ -7,7 +7,7 @@ pub mod amqp091;
 pub mod amqp10;
 pub(crate) mod list;
 pub mod mqtt;
-mod opaque;
+pub(crate) mod opaque;
 #[cfg(test)]
 mod tests;
 

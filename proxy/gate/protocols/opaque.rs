@@ -1,11 +1,13 @@
 //! The gate of a connection that is forwarded although its protocol is unknown.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
-use super::Settings;
+use super::{Opening, Settings};
 use crate::contract::{
     DropFacts, Ending, Reason, Recorder, RelayGate, ShutdownCommand, Side, Step,
 };
+use crate::policy::{AddressSyntax, ClientNames, Identity};
 
 /// Forwards everything unread (`--on-unknown forward`).
 #[derive(Debug, Default)]
@@ -14,6 +16,16 @@ pub struct Opaque {
     settings: Option<Arc<Settings>>,
     /// Set once the connection is to end.
     ending: Option<Ending>,
+    /// None unless `--deny` applies to the connection.
+    client: Option<Box<OpaqueClient>>,
+}
+
+/// What is known about a client without reading its bytes, and the settings in force.
+#[derive(Debug)]
+struct OpaqueClient {
+    settings: Arc<Settings>,
+    peer: IpAddr,
+    subject: Option<Box<str>>,
 }
 
 impl Opaque {
@@ -21,9 +33,22 @@ impl Opaque {
     pub fn observing(settings: &Arc<Settings>) -> Self {
         Self {
             settings: Some(Arc::clone(settings)),
-            ending: None,
+            ..Self::default()
         }
     }
+}
+
+/// Lets `--deny` match the client of such a gate, by its address and its certificate.
+pub fn deniable(gate: Opaque, opening: &Opening<'_>) -> Box<dyn RelayGate> {
+    let client = OpaqueClient {
+        settings: Arc::clone(opening.settings),
+        peer: opening.peer,
+        subject: opening.subject.map(Into::into),
+    };
+    Box::new(Opaque {
+        client: Some(Box::new(client)),
+        ..gate
+    })
 }
 
 impl RelayGate for Opaque {
@@ -41,6 +66,12 @@ impl RelayGate for Opaque {
     }
 
     fn refresh(&mut self) {
+        if let Some(client) = &mut self.client
+            && let Some(settings) = client.settings.replacement()
+        {
+            client.settings = settings;
+        }
+
         let replacement = self.settings.as_ref().and_then(|it| it.replacement());
         if let Some(settings) = replacement {
             if !settings.policy.only_observes() {
@@ -48,6 +79,24 @@ impl RelayGate for Opaque {
             }
             self.settings = Some(settings);
         }
+    }
+
+    fn denial(&self) -> Option<Arc<str>> {
+        let client = self.client.as_ref()?;
+        let own = Identity {
+            peer: Some(client.peer),
+            user: client.subject.as_deref(),
+            ..Identity::default()
+        };
+        client.settings.policy.deny(&ClientNames {
+            own,
+            others: Vec::new(),
+            syntax: AddressSyntax::Name,
+        })
+    }
+
+    fn deny_client(&mut self, _rule: &str, ending: Ending) {
+        self.ending = Some(ending);
     }
 
     fn drop_facts(&self) -> DropFacts {

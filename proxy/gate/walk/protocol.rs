@@ -1,7 +1,7 @@
 //! What a protocol supplies beside its `FrameHandler`. `contract` explains the calls and fields with the same names.
 
 use crate::contract::{
-    ConsumedQueues, ConsumerStatus, Ending, FrameKind, Outline, ShutdownCommand, Side,
+    ConsumedQueues, ConsumerStatus, Credentials, Ending, FrameKind, Outline, ShutdownCommand, Side,
 };
 use crate::guard::Breach;
 
@@ -17,7 +17,7 @@ pub(crate) trait PacedHandler {
 
     fn client_held(&mut self) {}
 
-    fn reject_client(&mut self, _rule: &str) -> bool {
+    fn reject_client(&mut self, _rule: &str, _ending: Ending) -> bool {
         false
     }
 }
@@ -34,6 +34,8 @@ pub(crate) trait EndHandler {
 
     /// Ends the connection because of a shared rule, in the words of the protocol.
     fn close_for(&mut self, breach: Breach, ending: Ending);
+
+    fn deny_client(&mut self, rule: &str, ending: Ending);
 
     fn shut_down(&mut self, command: ShutdownCommand<'_>);
 
@@ -61,7 +63,7 @@ pub(crate) trait EndHandler {
         false
     }
 
-    fn takeover_password(&self) -> Option<u32> {
+    fn takeover_credentials(&self) -> Option<Credentials> {
         None
     }
 

@@ -1,15 +1,17 @@
 //! Makes a gate of each [`FrameHandler`].
 
+use std::sync::Arc;
 use std::time::Instant;
 
 use super::{
     EndHandler, FrameHandler, PacedHandler, count_dropped, is_pending, leftovers, refresh, step,
 };
 use crate::contract::{
-    ConsumedQueues, ConsumerStatus, Direction, DropFacts, Ending, FrameKind, GateEvent, GateInfo,
-    Identity, Limits, Outline, Phase, QuotaNames, Recorder, RelayEvent, RelayGate, SIDES,
-    ShutdownCommand, Side, Step,
+    ConsumedQueues, ConsumerStatus, Credentials, Direction, DropFacts, Ending, FrameKind,
+    GateEvent, GateInfo, Identity, Limits, Outline, Phase, QuotaNames, Recorder, RelayEvent,
+    RelayGate, SIDES, ShutdownCommand, Side, Step,
 };
+use crate::guard::Breach;
 use crate::timer::earliest;
 
 impl<P: FrameHandler> RelayGate for P {
@@ -97,8 +99,8 @@ impl<P: FrameHandler> RelayGate for P {
         self.guard().identity()
     }
 
-    fn takeover_password(&self) -> Option<u32> {
-        EndHandler::takeover_password(self)
+    fn takeover_credentials(&self) -> Option<Credentials> {
+        EndHandler::takeover_credentials(self)
     }
 
     fn limits(&self) -> Option<&Limits> {
@@ -176,8 +178,20 @@ impl<P: FrameHandler> RelayGate for P {
         self.stream(Side::Client).unfinished.len()
     }
 
-    fn reject_client(&mut self, rule: &str) -> bool {
-        PacedHandler::reject_client(self, rule)
+    fn reject_client(&mut self, rule: &str, ending: Ending) -> bool {
+        PacedHandler::reject_client(self, rule, ending)
+    }
+
+    fn denial(&self) -> Option<Arc<str>> {
+        self.guard().denial()
+    }
+
+    fn deny_client(&mut self, rule: &str, ending: Ending) {
+        // No close can be placed between frames whose boundaries are lost.
+        match self.guard().is_unread() {
+            true => self.close_for(Breach::Unread, ending),
+            false => EndHandler::deny_client(self, rule, ending),
+        }
     }
 
     fn shut_down(&mut self, command: ShutdownCommand<'_>) {

@@ -14,6 +14,7 @@ use crate::transport::TcpStatus;
 /// What a client has done since its connection began to end.
 #[derive(Debug)]
 pub(super) struct Dismissal {
+    began: Instant,
     /// None while it has sent nothing.
     last_input: Option<Instant>,
     losses: Option<LossTimes>,
@@ -43,6 +44,8 @@ pub(super) enum EndCause {
     Refusal,
     /// A refusal of a client that may read only much later, and then learns what it has lost.
     RefusalOfLateReader,
+    /// The operator has denied the client, so it must not keep its broker waiting with an upload or a full window.
+    Denial,
     /// Any other end, such as a drain or an unreachable broker.
     Other,
 }
@@ -77,6 +80,7 @@ pub(super) enum DismissalStep {
 impl Dismissal {
     pub(super) fn new(now: Instant) -> Self {
         Self {
+            began: now,
             last_input: None,
             losses: None,
             acknowledged: 0,
@@ -107,8 +111,15 @@ impl Dismissal {
         output: LastOutput,
         now: Instant,
     ) -> DismissalStep {
-        // A system that reports only zeros cannot show that the output has arrived.
         let socket = output.socket;
+        if cause == EndCause::Denial {
+            return match self.began + GRACE + 2 * socket.round_trip {
+                due if now < due => DismissalStep::LookAt(due),
+                _ => DismissalStep::Reset,
+            };
+        }
+
+        // A system that reports only zeros cannot show that the output has arrived.
         if socket.received == 0 {
             return DismissalStep::AwaitInput;
         }
@@ -144,7 +155,7 @@ impl Dismissal {
             // The first messages may have left with the refused one. A library that reads after each write finds
             // the reason only with a later message, which therefore must not fail.
             EndCause::Refusal => Some(grace_end.max(losses.repeated? + READ_TIME)),
-            EndCause::Other => Some(grace_end),
+            EndCause::Denial | EndCause::Other => Some(grace_end),
         }
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::task::Context;
 
 use gate::contract::{FrameKind, FrameRole, Outline};
-use gate::internal::{RelayEvent, RelayGate};
+use gate::internal::{RelayEvent, RelayGate, denials};
 use gate::{Direction, Ending, Meter, Reason, Side, Step, VerdictKind};
 use tokio::time::Instant;
 
@@ -61,7 +61,7 @@ pub(in crate::relay) enum Consequence {
     /// The client needs no pacer any more.
     Exempt,
     /// The connection is to be closed without a word.
-    Rejected,
+    Rejected(Ending),
 }
 
 impl Pacer {
@@ -73,7 +73,8 @@ impl Pacer {
         gate: &mut dyn RelayGate,
     ) {
         let policy = &shared.settings().policy;
-        if (pacer.is_some() || policy.quotas().is_some()) && gate.quota_names().is_some() {
+        let has_rules = policy.quotas().is_some() || denials(policy).is_some();
+        if (pacer.is_some() || has_rules) && gate.quota_names().is_some() {
             let usage = &shared.services.quotas;
             let max_hold = shared.flags.connect_timeout;
             let new = || {
@@ -107,6 +108,21 @@ impl Pacer {
     /// Whether the client's names have not reached the broker.
     pub(in crate::relay) fn holds_names(&self) -> bool {
         self.held_step.is_some()
+    }
+
+    /// Whether the client's login waits.
+    pub(in crate::relay) fn is_held(&self) -> bool {
+        self.tenant.is_held()
+    }
+
+    /// Whether `--deny` holds its login, or has rejected it.
+    pub(in crate::relay) fn is_denied(&self) -> bool {
+        self.tenant.is_denied()
+    }
+
+    /// Frees the places of a client that a reload has denied.
+    pub(in crate::relay) fn deny(&mut self) {
+        self.tenant.deny();
     }
 
     /// Whether messages have waited, and more of them may be on their way.
@@ -242,6 +258,7 @@ impl Pacer {
         findings: AheadFindings,
         gate: &mut dyn RelayGate,
     ) -> bool {
+        self.tenant.set_backlog(findings.bytes);
         if let (true, Some(rule)) = (findings.is_full, &self.lag) {
             gate.handle_event(RelayEvent::ReadAheadFull);
             if !std::mem::replace(&mut self.has_overflowed, true) {
@@ -264,6 +281,7 @@ impl Pacer {
     #[inline]
     pub(super) fn input_used_up(&mut self) {
         self.tenant.throttle().slow_down();
+        self.tenant.set_backlog(0);
     }
 
     /// Records that all bytes of the client have been read and processed.
@@ -302,12 +320,12 @@ impl Pacer {
             self.tenant.leave_places();
         }
 
-        if let Some(rule) = self.tenant.take_expired_hold() {
+        if let Some(rejection) = self.tenant.take_expired_hold() {
             self.held_step = None;
-            let gate_has_words = gate.reject_client(&rule);
+            let gate_has_words = gate.reject_client(&rejection.rule, rejection.ending);
             return match gate_has_words {
                 true => Consequence::RunAgain,
-                false => Consequence::Rejected,
+                false => Consequence::Rejected(rejection.ending),
             };
         }
 

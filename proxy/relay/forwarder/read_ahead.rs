@@ -34,6 +34,8 @@ pub(super) struct AheadFindings {
     pub(super) has_left: bool,
     pub(super) has_cancelled: bool,
     pub(super) is_full: bool,
+    /// All bytes that wait.
+    pub(super) bytes: usize,
 }
 
 impl ReadAhead {
@@ -120,6 +122,7 @@ impl ReadAhead {
             has_left,
             has_cancelled,
             is_full: self.room() == 0,
+            bytes: self.buffer.len(),
         }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! A client asks twice, because its names mean little until the broker has accepted them. With its names it only
 //! claims its places; once it is accepted it takes them, and gets its rates. While a request fails, the client is
-//! held, and asks again every 50 ms.
+//! held, and asks again every 50 ms. A request also fails for a large debt, and for a rule of `--deny`.
 //!
 //! ```text
 //!          its names             the broker accepts it
@@ -20,13 +20,15 @@ use std::time::Duration;
 
 use gate::contract::Standing;
 use gate::internal::AnyRule;
-use gate::internal::{RelayEvent, RelayGate};
+use gate::internal::{QuotaNames, RelayEvent, RelayGate};
 use gate::policy::{Identity, Mode, Policy, Quota, QuotaKind};
 use tokio::time::Instant;
 
 use super::events::Events;
-use super::rates::{Rate, Rates};
-use crate::quotas::{Leniency, NoPlace, Place, PlaceRequest, QuotaUsage};
+use super::hold::{Hold, HoldCause, Obstacle, Rejection};
+use super::rate::Rate;
+use super::rates::Rates;
+use crate::quotas::{Leniency, Place, PlaceRequest, QuotaUsage};
 use crate::telemetry::Restraint;
 
 /// How far one client has been admitted.
@@ -45,6 +47,8 @@ pub(super) struct Admission {
     places: Vec<Place>,
     /// Whether a rate applies to it, or will once the broker has accepted it.
     expects_rates: bool,
+    /// Whether a dry run has reported that it would be denied.
+    would_be_denied: bool,
 }
 
 /// The last decision on a client. A hold leaves it unchanged.
@@ -54,23 +58,8 @@ enum LastDecision {
     Admitted(Standing),
     /// Its hold has expired, and its connection is being closed.
     Rejected,
-}
-
-/// A client that waits for a place.
-#[derive(Debug)]
-struct Hold {
-    since: Instant,
-    /// When all places were last seen taken, and not merely claimed; `since` if they never were.
-    last_taken: Instant,
-    rule: Arc<str>,
-    is_reported: bool,
-}
-
-/// A rule that has no room for the client.
-#[derive(Debug)]
-struct Obstacle {
-    shortage: NoPlace,
-    rule: Arc<str>,
+    /// That has happened because of `--deny`, or a reload has denied it.
+    Denied,
 }
 
 /// The result of a successful request.
@@ -100,6 +89,7 @@ impl Admission {
             hold: None,
             places: Vec::new(),
             expects_rates: false,
+            would_be_denied: false,
         }
     }
 
@@ -151,22 +141,29 @@ impl Admission {
             }
             Err(obstacle) => {
                 gate.handle_event(RelayEvent::ClientHeld);
-                self.keep_holding(obstacle, now, events);
+                let hold = self.hold.get_or_insert_with(|| Hold::new(&obstacle, now));
+                hold.keep(obstacle, now, events);
                 None
             }
         }
     }
 
-    /// Ends a hold that has lasted too long, reports that, and returns its rule.
+    /// Ends a hold that has lasted too long, and reports that.
     #[inline]
-    pub(super) fn take_expired_hold(&mut self, events: &mut Events) -> Option<Arc<str>> {
+    pub(super) fn take_expired_hold(&mut self, events: &mut Events) -> Option<Rejection> {
         let max_hold = self.max_hold;
-        let hold = self.hold.take_if(|hold| hold.since.elapsed() >= max_hold)?;
-        if hold.is_reported {
-            events.report(Restraint::HoldExpired, Arc::clone(&hold.rule));
-        }
-        self.last_decision = LastDecision::Rejected;
-        Some(hold.rule)
+        let hold = self.hold.take_if(|hold| hold.is_over(max_hold))?;
+        self.last_decision = match hold.is_denial() {
+            true => LastDecision::Denied,
+            false => LastDecision::Rejected,
+        };
+        Some(hold.expire(events))
+    }
+
+    /// Frees the places of a client that was in already.
+    pub(super) fn deny(&mut self) {
+        self.places = Vec::new();
+        self.last_decision = LastDecision::Denied;
     }
 
     /// Frees the places, and lets a hold expire at once.
@@ -177,8 +174,7 @@ impl Admission {
 
     /// When a held client asks again.
     pub(super) fn deadline(&self) -> Option<Instant> {
-        let expiry = self.hold.as_ref()?.since + self.max_hold;
-        Some(expiry.min(Instant::now() + RETRY))
+        Some(self.hold.as_ref()?.next_request(self.max_hold))
     }
 
     /// Whether the client makes no further request, because it is fully admitted or rejected.
@@ -186,13 +182,20 @@ impl Admission {
     pub(super) fn is_decided(&self) -> bool {
         matches!(
             self.last_decision,
-            LastDecision::Admitted(Standing::Accepted) | LastDecision::Rejected
+            LastDecision::Admitted(Standing::Accepted)
+                | LastDecision::Rejected
+                | LastDecision::Denied
         )
     }
 
     #[inline]
     pub(super) fn is_held(&self) -> bool {
         self.hold.is_some()
+    }
+
+    pub(super) fn is_denied(&self) -> bool {
+        self.last_decision == LastDecision::Denied
+            || self.hold.as_ref().is_some_and(Hold::is_denial)
     }
 
     pub(super) fn has_places(&self) -> bool {
@@ -208,7 +211,7 @@ impl Admission {
         match &self.hold {
             _ if self.is_dry_run() => Leniency::Always,
             // Logins that the broker never accepts must not keep a client out.
-            Some(hold) if now - hold.last_taken > self.max_hold / 2 => Leniency::OverClaims,
+            Some(hold) if hold.time_behind_claims(now) > self.max_hold / 2 => Leniency::OverClaims,
             _ => Leniency::Never,
         }
     }
@@ -220,6 +223,8 @@ impl Admission {
         leniency: Leniency,
         events: &mut Events,
     ) -> Result<Admitted, Obstacle> {
+        self.check_denial(gate, events)?;
+
         let standing = gate.info().standing;
         let names = gate.quota_names().expect("an opaque gate gets no pacer");
         let shares = match standing {
@@ -233,7 +238,7 @@ impl Admission {
             .into_iter()
             .partition(|(quota, _)| quota.kind == QuotaKind::Connections);
         if standing == Standing::Claimed && leniency != Leniency::Always {
-            self.check_debts(&rates)?;
+            self.check_debts(&rates, &names)?;
         }
 
         // A client whose new connection replaces its old one needs only one place for both.
@@ -257,14 +262,18 @@ impl Admission {
                     }
                     places.push(place);
                 }
-                Err(shortage) => return Err(Obstacle { shortage, rule }),
+                Err(shortage) => {
+                    let cause = HoldCause::NoPlace(shortage);
+                    return Err(Obstacle { cause, rule });
+                }
             }
         }
 
         self.expects_rates = !rates.is_empty();
         let rates = match standing {
             Standing::Accepted => {
-                Rates::new(rates.into_iter().map(|share| self.rate(share)).collect())
+                let rates = rates.into_iter().map(|share| self.rate(share, &names));
+                Rates::new(rates.collect())
             }
             // Anybody can send a name, so its owner is charged nothing until the broker has accepted it.
             Standing::Unnamed | Standing::Claimed => Rates::default(),
@@ -299,14 +308,29 @@ impl Admission {
         }
     }
 
-    /// Fails while the owner of a rate has much debt from earlier connections. Reconnecting would otherwise be a way
-    /// around the rate.
-    fn check_debts(&self, rates: &[Share<'_>]) -> Result<(), Obstacle> {
+    /// Fails if `--deny` matches the client. A dry run only reports that.
+    fn check_denial(&mut self, gate: &dyn RelayGate, events: &mut Events) -> Result<(), Obstacle> {
+        let Some(rule) = gate.denial() else {
+            return Ok(());
+        };
+        if !self.is_dry_run() {
+            let cause = HoldCause::Denied;
+            return Err(Obstacle { cause, rule });
+        }
+
+        if !std::mem::replace(&mut self.would_be_denied, true) {
+            events.report(Restraint::Denied, rule);
+        }
+        Ok(())
+    }
+
+    /// Fails while the client, or a loop at its address, has much debt from earlier connections.
+    fn check_debts(&self, rates: &[Share<'_>], names: &QuotaNames<'_>) -> Result<(), Obstacle> {
         for &(quota, owner) in rates {
-            let key = self.bucket_key(quota, Some(owner));
-            if self.usage.buckets.is_indebted(key, self.usage.now()) {
+            let keys = self.usage.debt_keys(quota, owner, names);
+            if let Some(debt) = self.usage.debts.holding(keys, self.usage.now()) {
                 return Err(Obstacle {
-                    shortage: NoPlace::Taken,
+                    cause: HoldCause::Debt(debt),
                     rule: Arc::clone(&quota.rule),
                 });
             }
@@ -314,35 +338,13 @@ impl Admission {
         Ok(())
     }
 
-    /// Records a failed request. A client that only waits for other logins is not reported, because these may fail.
-    fn keep_holding(&mut self, obstacle: Obstacle, now: Instant, events: &mut Events) {
-        let hold = self.hold.get_or_insert_with(|| Hold {
-            since: now,
-            last_taken: now,
-            rule: Arc::clone(&obstacle.rule),
-            is_reported: false,
-        });
-        if obstacle.shortage == NoPlace::Claimed {
-            return;
-        }
-        hold.last_taken = now;
-        hold.rule = obstacle.rule;
-        if !hold.is_reported {
-            hold.is_reported = true;
-            events.report(Restraint::Held, Arc::clone(&hold.rule));
-        }
-    }
-
     /// A rate of the client, with its owner's bucket.
-    fn rate(&self, (quota, owner): Share<'_>) -> Rate {
+    fn rate(&self, (quota, owner): Share<'_>, names: &QuotaNames<'_>) -> Rate {
         let own = self.bucket_key(quota, Some(owner));
         let common = self.bucket_key(quota, None);
-        let buckets = &self.usage.buckets;
-        Rate {
-            kind: quota.kind,
-            rule: Arc::clone(&quota.rule),
-            bucket: buckets.get(quota, [own, common], self.usage.now()),
-        }
+        let usage = &self.usage;
+        let bucket = usage.buckets.get(quota, [own, common], usage.now());
+        Rate::new(quota, bucket, usage.debt_keys(quota, owner, names), usage)
     }
 
     /// The key of an owner's bucket, or of the one that owners share when the table is full. A dry run has buckets
@@ -356,6 +358,3 @@ impl Admission {
         self.policy.mode() == Mode::DryRun
     }
 }
-
-/// The time between two requests of a held client.
-const RETRY: Duration = Duration::from_millis(50);

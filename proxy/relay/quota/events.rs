@@ -3,11 +3,13 @@
 //! A client over its rate may be delayed many times a second. Each delay is counted, but only one a minute is logged.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use gate::policy::Mode;
 use tokio::time::Instant;
 
+use crate::quotas::OpenDebt;
 use crate::telemetry::{QuotaEvent, Restraint};
 
 /// The events of one client.
@@ -17,6 +19,8 @@ pub(super) struct Events {
     waiting: Vec<QuotaEvent>,
     delays: LogPause,
     overflows: LogPause,
+    /// The bytes that wait for a rate, which `sizegate top` reads; none before the first delay.
+    backlog: Option<Arc<AtomicUsize>>,
 }
 
 /// When the next event of a kind is logged; none before the first.
@@ -30,6 +34,7 @@ impl Events {
             waiting: Vec::new(),
             delays: LogPause::default(),
             overflows: LogPause::default(),
+            backlog: None,
         }
     }
 
@@ -38,20 +43,47 @@ impl Events {
     }
 
     pub(super) fn report(&mut self, restraint: Restraint, rule: Arc<str>) {
+        self.report_with_debt(restraint, rule, None);
+    }
+
+    /// Reports an event, and the debt if that is its cause.
+    pub(super) fn report_with_debt(
+        &mut self,
+        restraint: Restraint,
+        rule: Arc<str>,
+        debt: Option<OpenDebt>,
+    ) {
         let is_logged = match restraint {
             Restraint::Delayed => self.delays.restart_if_over(),
             Restraint::Overflow(_) => self.overflows.restart_if_over(),
             // A connection has each of these once.
             Restraint::Held | Restraint::HoldExpired | Restraint::Ended(_) => true,
-            // All connections together have this at most twice an hour.
-            Restraint::OneAddress => true,
+            // All connections together have these only rarely.
+            Restraint::OneAddress | Restraint::Denied => true,
         };
+        let backlog = self.backlog.as_ref().filter(|_| is_logged);
         self.waiting.push(QuotaEvent {
             restraint,
             rule,
             mode: self.mode,
             is_logged,
+            debt,
+            backlog: backlog.map(Arc::downgrade),
         });
+    }
+
+    pub(super) fn report_delay(&mut self, rule: Arc<str>, debt: Option<OpenDebt>) {
+        if self.mode == Mode::Enforce {
+            self.backlog.get_or_insert_default();
+        }
+        self.report_with_debt(Restraint::Delayed, rule, debt);
+    }
+
+    #[inline]
+    pub(super) fn set_backlog(&self, bytes: usize) {
+        if let Some(backlog) = &self.backlog {
+            backlog.store(bytes, Relaxed);
+        }
     }
 
     /// Reports the overflow that a dry run foresees. It is always logged, because it names a larger burst than the

@@ -1,4 +1,4 @@
-//! Rates and connection limits (`--rate`, `--connections`).
+//! Rates, connection limits and denied clients (`--rate`, `--connections`, `--deny`).
 //!
 //! A [`Tenant`] answers two questions about one client. The pacer asks them, and does the waiting. A connection to
 //! which no such rule applies has no tenant, and pays nothing.
@@ -6,7 +6,7 @@
 //! | question | if not | decided in | shared by all clients |
 //! | --- | --- | --- | --- |
 //! | May its login reach the broker? | The client is *held*. | `admission` | `quotas/places` |
-//! | May its next message pass? | The message is *delayed*. | `throttle`, `rates` | `quotas/buckets` |
+//! | May its next message pass? | The message is *delayed*. | `throttle`, `rates`, `rate` | `quotas/buckets`, `quotas/debts` |
 //!
 //! ```text
 //! With --connections user:alice=1 and --rate user:alice=10msg/s:
@@ -18,6 +18,8 @@
 
 mod admission;
 mod events;
+mod hold;
+mod rate;
 mod rates;
 mod throttle;
 
@@ -31,6 +33,7 @@ use tokio::time::Instant;
 
 use self::admission::Admission;
 use self::events::Events;
+use self::hold::Rejection;
 pub(super) use self::throttle::{Overdraft, Throttle};
 use crate::quotas::{Nanos, QuotaUsage};
 use crate::telemetry::{QuotaEvent, Restraint};
@@ -64,7 +67,7 @@ impl Tenant {
         self.events.set_mode(policy.mode());
         self.throttle.set_mode(policy.mode());
         if let Some(rates) = self.admission.apply(policy, gate, &mut self.events) {
-            self.throttle.set_rates(rates);
+            self.throttle.replace_rates(rates);
         }
     }
 
@@ -75,18 +78,34 @@ impl Tenant {
         if self.admission.is_due(gate)
             && let Some(rates) = self.admission.request(gate, &mut self.events)
         {
-            self.throttle.set_rates(rates);
+            self.throttle.log_in(rates);
         }
     }
 
-    /// Whether the client waits for a place.
+    /// Whether the client's login waits.
     pub(super) fn is_held(&self) -> bool {
         self.admission.is_held()
     }
 
-    /// Ends a hold that has lasted too long, reports that, and returns its rule. The client has to be rejected.
+    /// Whether `--deny` holds its login, or has rejected it.
+    pub(super) fn is_denied(&self) -> bool {
+        self.admission.is_denied()
+    }
+
+    /// Frees the places of a client that a reload has denied. It asks for no further ones.
+    pub(super) fn deny(&mut self) {
+        self.admission.deny();
+    }
+
+    /// Records how many bytes wait for a rate.
     #[inline]
-    pub(super) fn take_expired_hold(&mut self) -> Option<Arc<str>> {
+    pub(super) fn set_backlog(&self, bytes: usize) {
+        self.events.set_backlog(bytes);
+    }
+
+    /// Ends a hold that has lasted too long, and reports that. The client has to be rejected.
+    #[inline]
+    pub(super) fn take_expired_hold(&mut self) -> Option<Rejection> {
         self.admission.take_expired_hold(&mut self.events)
     }
 
@@ -97,7 +116,9 @@ impl Tenant {
 
     /// Whether no rule applies to the client. That is certain only once its admission is decided.
     pub(super) fn is_exempt(&self) -> bool {
-        self.admission.is_decided() && !self.admission.has_places() && !self.throttle.has_rates()
+        let has_rules =
+            self.admission.has_places() || self.throttle.has_rates() || self.is_denied();
+        self.admission.is_decided() && !has_rules
     }
 
     /// A number of bytes that the gate may be given, whatever they contain.

@@ -7,15 +7,8 @@ use gate::policy::QuotaKind;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio_util::sync::PollSemaphore;
 
-use crate::quotas::{Bucket, Nanos};
-
-/// A rate that applies to a client.
-#[derive(Debug)]
-pub(super) struct Rate {
-    pub(super) kind: QuotaKind,
-    pub(super) rule: Arc<str>,
-    pub(super) bucket: Arc<Bucket>,
-}
+use super::rate::Rate;
+use crate::quotas::{Nanos, OpenDebt};
 
 /// All rates of a client. A message waits for one after the other.
 #[derive(Debug, Default)]
@@ -25,8 +18,8 @@ pub(super) struct Rates {
     passed: usize,
     /// All that was charged.
     charged: Amount,
-    /// What was charged when the last message began; `charged_before <= charged` in both fields.
-    charged_before: Amount,
+    /// The messages that were charged when the last one began; `messages_before <= charged.messages`.
+    messages_before: u64,
     position: Position,
 }
 
@@ -41,11 +34,14 @@ pub(super) struct Amount {
 ///
 /// ```text
 /// None --no credit--> Queued --> First --credit--> Passing --the message is charged--> None
+///   +--debt--> Indebted --it is paid--> None
 /// ```
 #[derive(Debug, Default)]
 enum Position {
     #[default]
     None,
+    /// It waits for its own debt until this time. Meanwhile it must not keep the others from the bucket.
+    Indebted(Nanos),
     Queued(PollSemaphore),
     First(OwnedSemaphorePermit),
     /// The others wait until the message is charged, but no longer than this.
@@ -72,8 +68,28 @@ impl Rates {
         self.rates.iter().any(|rate| rate.kind == QuotaKind::Bytes)
     }
 
-    pub(super) fn is_indebted(&self, now: Nanos) -> bool {
-        self.rates.iter().any(|rate| rate.bucket.is_indebted(now))
+    /// Takes over what the client's earlier connections owe.
+    pub(super) fn log_in(&mut self) {
+        self.rates.iter_mut().for_each(Rate::log_in);
+    }
+
+    /// After a reload, keeps the debts under the rules that are unchanged.
+    pub(super) fn continue_from(&mut self, earlier: &Self) {
+        for rate in &mut self.rates {
+            for earlier in &earlier.rates {
+                rate.continue_from(earlier);
+            }
+        }
+    }
+
+    pub(super) fn has_large_debt(&self, now: Nanos) -> bool {
+        self.rates.iter().any(|rate| rate.debt().is_large(now))
+    }
+
+    /// The debt for which the next message waits, if that is the reason.
+    pub(super) fn delaying_debt(&self, now: Nanos) -> Option<OpenDebt> {
+        let rate = self.rates.iter().find(|rate| rate.debt_ready_at() > now)?;
+        rate.debt().open(now)
     }
 
     /// A number of bytes that cannot contain more than the credit allows.
@@ -84,8 +100,8 @@ impl Rates {
             return 0;
         }
         let lens = self.rates.iter().map(|rate| match rate.kind {
-            QuotaKind::Messages => rate.bucket.credit(now).saturating_mul(MIN_MESSAGE),
-            _ => rate.bucket.credit(now),
+            QuotaKind::Messages => rate.credit(now).saturating_mul(MIN_MESSAGE),
+            _ => rate.credit(now),
         });
         lens.min()
             .and_then(|len| len.try_into().ok())
@@ -95,6 +111,14 @@ impl Rates {
     /// The rule for which the next message has to wait, if any. The task is woken when it is first in the
     /// queue, and has to wake itself at [`Rates::deadline`].
     pub(super) fn poll_blocking(&mut self, cx: &mut Context<'_>, now: Nanos) -> Option<&Arc<str>> {
+        if let Some(rate) = self.rates.iter().find(|rate| rate.debt_ready_at() > now) {
+            self.position = Position::Indebted(rate.debt_ready_at());
+            return Some(&rate.rule);
+        }
+        if let Position::Indebted(_) = self.position {
+            self.position = Position::None;
+        }
+
         while let Some(Rate { bucket, rule, .. }) = self.rates.get(self.passed) {
             if let Position::Queued(queue) = &mut self.position {
                 match queue.poll_acquire(cx) {
@@ -125,16 +149,18 @@ impl Rates {
 
     /// Records that the gate has begun the message that passed.
     pub(super) fn begun(&mut self) {
-        (self.passed, self.charged_before) = (0, self.charged);
+        self.passed = 0;
+        self.messages_before = self.charged.messages;
+        self.rates.iter_mut().for_each(Rate::begun);
     }
 
-    /// The messages and the bytes that were charged since [`Rates::begun`].
-    pub(super) fn last_charge(&self) -> Amount {
-        debug_assert!(self.charged_before.messages <= self.charged.messages);
-        debug_assert!(self.charged_before.bytes <= self.charged.bytes);
-        Amount {
-            messages: self.charged.messages - self.charged_before.messages,
-            bytes: self.charged.bytes - self.charged_before.bytes,
+    /// See [`Rate::waive_last_message`].
+    pub(super) fn waive_last_message(&mut self, now: Nanos) {
+        // Several messages that have passed in one step cannot be told apart.
+        if self.charged.messages - self.messages_before <= 1 {
+            for rate in &mut self.rates {
+                rate.waive_last_message(now);
+            }
         }
     }
 
@@ -143,7 +169,7 @@ impl Rates {
         let deadline = match self.position {
             Position::None | Position::Queued(_) => return None,
             Position::First(_) => self.rates.get(self.passed)?.bucket.ready_at(),
-            Position::Passing { until, .. } => until,
+            Position::Indebted(until) | Position::Passing { until, .. } => until,
         };
         if deadline <= now() && matches!(self.position, Position::Passing { .. }) {
             self.position = Position::None;
@@ -153,22 +179,22 @@ impl Rates {
 
     /// Leaves the queue, because the connection is held up by something else.
     pub(super) fn stand_back(&mut self) {
-        if matches!(self.position, Position::Queued(_) | Position::First(_)) {
+        if !matches!(self.position, Position::Passing { .. }) {
             self.position = Position::None;
         }
     }
 
-    /// Charges messages and bytes that have passed, with one of the methods of a bucket.
+    /// Charges messages and bytes that have passed, with one of the methods of a rate.
     #[inline]
-    pub(super) fn charge(&mut self, amount: Amount, charge: impl Fn(&Bucket, u64)) {
+    pub(super) fn charge(&mut self, amount: Amount, charge: impl Fn(&mut Rate, u64)) {
         let Amount { messages, bytes } = amount;
         self.charged.messages = self.charged.messages.saturating_add(messages);
         self.charged.bytes = self.charged.bytes.saturating_add(bytes);
-        for rate in &self.rates {
+        for rate in &mut self.rates {
             let is_bytes = rate.kind == QuotaKind::Bytes;
             let units = if is_bytes { bytes } else { messages };
             if units > 0 {
-                charge(&rate.bucket, units);
+                charge(rate, units);
             }
         }
         let is_charged = messages > 0 || self.rates.iter().all(|it| it.kind == QuotaKind::Bytes);

@@ -4,7 +4,7 @@
 //!
 //! - A dry run delays nothing, and only reports what it would have done.
 //! - In an *overdraft*, waiting would lose messages, for example because the client has left. They pass at once, and
-//!   their owner pays later. With 10 messages a second, a backlog of 30 is 3 seconds of *debt*.
+//!   their client pays later. With 10 messages a second, a backlog of 30 is 3 seconds of *debt*.
 
 use std::sync::Arc;
 use std::task::Context;
@@ -14,9 +14,9 @@ use gate::policy::Mode;
 use tokio::time::Instant;
 
 use super::events::Events;
+use super::rate::Rate;
 use super::rates::{Amount, Rates};
-use crate::quotas::{Bucket, Nanos, nanos_since};
-use crate::telemetry::Restraint;
+use crate::quotas::{Nanos, nanos_since};
 
 /// The rates of one client, and how they apply now.
 #[derive(Debug)]
@@ -58,7 +58,15 @@ impl Throttle {
         self.mode = mode;
     }
 
-    pub(super) fn set_rates(&mut self, rates: Rates) {
+    /// Sets the first rates, with the debts of the client's earlier connections.
+    pub(super) fn log_in(&mut self, rates: Rates) {
+        self.rates = rates;
+        self.rates.log_in();
+    }
+
+    /// Sets the rates of new rules.
+    pub(super) fn replace_rates(&mut self, mut rates: Rates) {
+        rates.continue_from(&self.rates);
         self.rates = rates;
     }
 
@@ -105,7 +113,8 @@ impl Throttle {
         // The pacer asks again and again while one message waits.
         if !self.is_reported {
             self.is_reported = true;
-            events.report(Restraint::Delayed, Arc::clone(&rule));
+            let debt = self.rates.delaying_debt(now).filter(|_| !self.is_dry_run());
+            events.report_delay(Arc::clone(&rule), debt);
         }
 
         if self.is_dry_run() {
@@ -128,29 +137,19 @@ impl Throttle {
             return;
         }
         let charge = match self.mode {
-            Mode::DryRun => Bucket::charge_dry,
-            Mode::Enforce if self.has_overdraft() => Bucket::charge_backlog,
-            Mode::Enforce => Bucket::charge,
+            Mode::DryRun => Rate::charge_dry,
+            Mode::Enforce if self.has_overdraft() => Rate::charge_backlog,
+            Mode::Enforce => Rate::charge,
         };
         let (amount, now) = (Amount { messages, bytes }, self.now());
         self.rates
-            .charge(amount, |bucket, units| charge(bucket, now, units));
+            .charge(amount, |rate, units| charge(rate, now, units));
     }
 
     /// Makes the last message mere debt, because a full read-ahead has cut it off. Its sender will try again, and
     /// the attempts would otherwise use up the rate.
     pub(in crate::relay) fn waive_last_message(&mut self) {
-        let last = self.rates.last_charge();
-        // Several messages that have passed in one step cannot be told apart.
-        if last.messages > 1 {
-            return;
-        }
-        // A message that has passed in an overdraft is debt already.
-        let (now, is_debt) = (self.now(), self.has_overdraft());
-        self.rates.charge(last, |bucket, units| {
-            bucket.waive(units);
-            bucket.owe(now, if is_debt { 0 } else { units });
-        });
+        self.rates.waive_last_message(self.now());
     }
 
     /// Begins an overdraft. Returns whether more messages pass at once than before.
@@ -158,7 +157,7 @@ impl Throttle {
         let lets_more_pass = match (self.overdraft, overdraft) {
             (Overdraft::None | Overdraft::ReadAhead, Overdraft::All) => true,
             // Cancelling a consumer again and again would otherwise be a way around the rate.
-            (Overdraft::None, Overdraft::ReadAhead) => !self.rates.is_indebted(self.now()),
+            (Overdraft::None, Overdraft::ReadAhead) => !self.rates.has_large_debt(self.now()),
             _ => false,
         };
         if lets_more_pass {
@@ -210,9 +209,8 @@ impl Throttle {
 mod tests {
     use gate::policy::{Quota, QuotaKind};
 
-    use super::super::rates::Rate;
     use super::*;
-    use crate::quotas::Buckets;
+    use crate::quotas::{DebtKeys, QuotaUsage};
 
     #[tokio::test(start_paused = true)]
     async fn only_a_message_that_has_passed_alone_is_waived() {
@@ -224,12 +222,14 @@ mod tests {
             rule: "--rate".into(),
         };
         for (messages, credit) in [(1, 1_000), (2, 400)] {
-            let mut throttle = Throttle::new(Instant::now(), Mode::Enforce);
-            throttle.set_rates(Rates::new(vec![Rate {
-                kind: quota.kind,
-                rule: Arc::clone(&quota.rule),
-                bucket: Buckets::default().get(&quota, [0; 2], 0),
-            }]));
+            let usage = Arc::new(QuotaUsage::default());
+            let bucket = usage.buckets.get(&quota, [0; 2], 0);
+            let keys = DebtKeys {
+                client: 0,
+                address: 0,
+            };
+            let mut throttle = Throttle::new(usage.start, Mode::Enforce);
+            throttle.log_in(Rates::new(vec![Rate::new(&quota, bucket, keys, &usage)]));
             throttle.charge(messages, 600);
             throttle.waive_last_message();
             assert_eq!(throttle.safe_len(0), credit);

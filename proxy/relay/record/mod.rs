@@ -27,7 +27,7 @@ use self::broker::BrokerEvidence;
 use self::messages::Unlogged;
 pub(super) use self::tracer::InFlight;
 use self::tracer::Tracer;
-use super::closing::Closing;
+use super::closing::{Closing, DENIED};
 use crate::services::Services;
 use crate::telemetry::{
     self, ActiveConnection, ConnectionFields, ConnectionSummary, ConnectionTraffic, Incident,
@@ -63,6 +63,8 @@ pub(super) struct ConnectionRecord {
     tracer: Tracer,
     /// Whether the client has a loopback address, but has dialled another one.
     is_behind_mesh: bool,
+    /// The latest event of a rule that closes the connection.
+    closing_event: Option<Box<QuotaEvent>>,
     /// Whether the end of the connection has been counted.
     is_closed: bool,
 }
@@ -118,6 +120,7 @@ impl ConnectionRecord {
             broker: BrokerEvidence::default(),
             tracer: Tracer::new(),
             is_behind_mesh: false,
+            closing_event: None,
             is_closed: false,
         })
     }
@@ -389,13 +392,16 @@ impl ConnectionRecord {
 
     /// Counts and logs what quotas have done to the client.
     #[inline]
-    pub(super) fn restrained(&self, events: Vec<QuotaEvent>, gate: &dyn RelayGate) {
+    pub(super) fn restrained(&mut self, events: Vec<QuotaEvent>, gate: &dyn RelayGate) {
         for event in events {
             event.report(
                 &self.services.metrics,
                 &self.services.traffic,
                 &self.details.fields(Some(gate)),
             );
+            if event.closes() {
+                self.closing_event = Some(Box::new(event));
+            }
         }
     }
 
@@ -445,13 +451,21 @@ impl ConnectionRecord {
         // The order in which the sockets closed says little: the other side may have asked for the
         // close.
         let ending = closing.map_or(ending, |it| Ending::by(it.side, Reason::Closed));
+
+        let event = self.closing_event.take();
+        let rule = event.as_ref().filter(|_| ending == DENIED);
+        let rule = rule.map(|event| &*event.rule);
         let closed = ConnectionSummary {
-            close_reason: closing.and_then(|closing| closing.why.as_deref()),
+            close_reason: rule.or(closing.and_then(|closing| closing.why.as_deref())),
             advertised_limit: info.and_then(|it| it.advertised),
             ..self.end(ending)
         };
+
+        // A loop of denied logins must not fill the log.
+        let is_denied = event.as_deref().is_some_and(QuotaEvent::is_denial);
+        let is_quiet = is_denied && !self.details.is_accepted;
         let fields = self.details.fields(gate);
-        if tracing::enabled!(tracing::Level::INFO) {
+        if tracing::enabled!(tracing::Level::INFO) && !is_quiet {
             telemetry::closed_with_loss(&fields, ending, closed, lost);
         } else {
             self.reached(Milestone::Closed(ending), gate);

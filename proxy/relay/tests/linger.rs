@@ -43,6 +43,7 @@ fn each_end_takes_the_step_of_the_diagram() {
         (died, "publisher", Some((ResetBroker, 100))),
         (died, "publisher, behind", Some((Expired, 5_000))),
         (died, "publisher, stuck broker", Some((Expired, 5_000))),
+        ([Denied, Denied], "unknown system", Some((dismissal, 250))),
         (stopped, "", Some((ResetBroker, 100))),
         (stopped, "publisher", Some((Expired, 5_000))),
     ];

@@ -1,6 +1,7 @@
 //! A relay between in-memory pipes, with a paused clock.
 
 mod closing;
+mod debts;
 #[cfg(all(target_os = "linux", not(portable)))]
 mod emergency;
 mod ends;

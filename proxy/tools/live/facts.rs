@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use gate::internal::RuleName;
+use gate::internal::{ClientRule, denials};
 use gate::policy::{Direction, Mode, Policy, Quota, QuotaKind, RuleUsage, Volume};
 use tokio::task::spawn_blocking;
 
@@ -14,6 +15,7 @@ use crate::tools::shared::draft::size_text;
 use crate::tools::shared::observed::{Observed, Oversized};
 use crate::tools::shared::report::{FullReport, RuleReport, VolumeReport};
 use crate::tools::shared::state_caveats;
+use crate::tools::shared::text::bytes;
 use crate::tools::snapshot;
 use crate::traffic::ProblemReport;
 
@@ -125,7 +127,8 @@ impl Facts {
             problems.extend((!rules.excuses(&conflict)).then(|| conflict.problem(age)));
         }
         problems.extend(brokers.cuts().repeated().iter().map(RepeatedCut::problem));
-        problems.extend(self.services.traffic.problems().report());
+        let of_clients = self.services.traffic.problems().report().into_iter();
+        problems.extend(of_clients.map(with_waiting_bytes));
         problems
     }
 
@@ -150,19 +153,31 @@ impl Facts {
             ..RuleReport::default()
         };
 
-        let quota_rule = |quota: &Quota, has_applied, throttled| RuleReport {
-            rule: quota.rule.to_string(),
-            kind: quota.kind.name().to_owned(),
+        let events = self.services.metrics.throttled_by_rule();
+        let client_rule = |text: &str, has_applied| RuleReport {
+            rule: text.to_owned(),
             direction: Direction::ToBroker.as_str().to_owned(),
+            has_applied,
+            throttled: events
+                .get(&without_signatures(text))
+                .cloned()
+                .unwrap_or_default(),
+            ..RuleReport::default()
+        };
+        let quota_rule = |(quota, has_applied): (&Quota, bool)| RuleReport {
+            kind: quota.kind.name().to_owned(),
             limit: quota.amount,
             amount: Some(amount_text(quota)),
-            has_applied,
-            throttled,
-            ..RuleReport::default()
+            ..client_rule(&quota.rule, has_applied)
+        };
+        let denial_rule = |(rule, has_applied): (&ClientRule<()>, bool)| RuleReport {
+            kind: "deny".to_owned(),
+            amount: Some("denied".to_owned()),
+            ..client_rule(&rule.text, has_applied)
         };
 
         let quotas = || policy.quotas().into_iter().flat_map(|it| it.usage());
-        let events = self.services.metrics.throttled_by_rule();
+        let denied = || denials(policy).into_iter().flat_map(|it| it.usage());
 
         let mut rules = Vec::new();
         for is_exceeded in [true, false] {
@@ -171,22 +186,25 @@ impl Facts {
             let sizes = policy
                 .usage()
                 .filter(|usage| has_excess(usage) == is_exceeded);
-            let quotas = quotas().filter_map(|(quota, has_applied)| {
-                let throttled = events
-                    .get(&without_signatures(&quota.rule))
-                    .cloned()
-                    .unwrap_or_default();
-                (throttled.is_empty() != is_exceeded)
-                    .then(|| quota_rule(quota, has_applied, throttled))
-            });
+            let for_clients = denied().map(denial_rule).chain(quotas().map(quota_rule));
+            let for_clients = for_clients.filter(|rule| rule.throttled.is_empty() != is_exceeded);
 
             let room = MAX_RULES - rules.len();
-            rules.extend(sizes.map(size_rule).chain(quotas).take(room));
+            rules.extend(sizes.map(size_rule).chain(for_clients).take(room));
         }
 
-        let unlisted = (policy.usage().count() + quotas().count()).saturating_sub(rules.len());
+        let all = policy.usage().count() + quotas().count() + denied().count();
+        let unlisted = all.saturating_sub(rules.len());
         (rules, unlisted)
     }
+}
+
+/// Adds the backlog of a delayed client to the text of its problem, so that each view shows it.
+fn with_waiting_bytes(mut problem: ProblemReport) -> ProblemReport {
+    if let Some(waiting) = problem.waiting_bytes {
+        problem.text += &format!("; {} waiting", bytes(waiting));
+    }
+    problem
 }
 
 /// The amount of a quota as it would be typed, such as `20msg/s`.

@@ -341,6 +341,9 @@ fn settings_of(rules: &Rules, groups: &[String]) -> HashMap<String, Vec<Setting>
     for rule in &rules.debugged {
         add(rule, "debugged", String::new());
     }
+    for rule in &rules.denied {
+        add(rule, "denied", String::new());
+    }
     for rule in &rules.spec.receive_rules {
         add(rule, "receive limit", rule.limit().size.to_string());
     }

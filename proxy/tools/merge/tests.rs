@@ -162,3 +162,13 @@ fn a_merge_counts_its_marks_and_warns_of_a_file_without_a_limit() {
         );
     }
 }
+
+#[test]
+fn a_merged_file_denies_each_client_of_any_file_once() {
+    let file = merged_lines([
+        "--deny client:a\n--deny client:b",
+        "--deny=client:b\n--deny user:c",
+    ]);
+    let denied = file.lines().filter(|line| line.starts_with("--deny"));
+    assert_eq!(denied.count(), 3, "{file}");
+}

@@ -7,6 +7,7 @@ use gate::internal::RuleName;
 use serde::Serialize;
 
 use super::change::{Change, CompiledLimits};
+use crate::config::report::is_exemption;
 use crate::tools::shared::draft::{selectors_text, size_text};
 
 /// One flag that is added, removed or given another value.
@@ -33,7 +34,16 @@ impl Edit {
     }
 
     pub(super) fn text(&self) -> String {
-        match (&self.now, &self.then) {
+        let [now, then] = [&self.now, &self.then].map(|value| {
+            let value = value.as_deref()?;
+            Some(match is_exemption(&format!("{}={value}", self.flag)) {
+                // A rate may lift only one of its two kinds.
+                true if value.contains('/') => format!("no limit ({value})"),
+                true => "no limit".to_owned(),
+                false => value.to_owned(),
+            })
+        });
+        match (now, then) {
             (Some(now), Some(then)) => format!("{now} -> {then}"),
             (None, Some(then)) => format!("new: {then}"),
             (Some(now), None) => format!("removed: {now}"),
@@ -88,6 +98,8 @@ fn values(limits: &CompiledLimits) -> BTreeMap<String, BTreeSet<String>> {
     {
         let value = typed.value.as_deref().unwrap_or("on");
         let (name, value) = match value.rsplit_once('=') {
+            // Its selectors may contain the subject of a certificate.
+            _ if typed.flag == "--deny" => (format!("--deny {value}"), "denied"),
             Some((selectors, value)) => (format!("{} {selectors}", typed.flag), value),
             None => (typed.flag.to_owned(), value),
         };

@@ -16,6 +16,7 @@ use tokio::time::Instant;
 
 use super::caveats;
 use super::change::{Change, NewFile};
+use super::denied::{self, DeniedClient};
 use super::edits::{Edit, edits};
 use super::hidden::{Doubts, HiddenMessages, Reach, compare};
 use super::outranked::{self, Outranking};
@@ -37,6 +38,7 @@ pub(super) struct Forecast<'a> {
     /// The time that the node with the longest observation has watched.
     pub(super) watched_seconds: u64,
     pub(super) has_traffic: bool,
+    pub(super) newly_denied: BTreeSet<DeniedClient<'a>>,
     pub(super) newly_refused: Vec<Row<'a>>,
     pub(super) near_limit: Vec<Row<'a>>,
     pub(super) newly_permitted: Vec<Row<'a>>,
@@ -138,6 +140,7 @@ impl<'a> Forecast<'a> {
 
         let matched = forecast.judge_listed(&groups);
         forecast.judge_hidden(&groups, &matched);
+        forecast.judge_denials(&groups);
 
         let sent = Vec::from_iter(processes.iter().flat_map(|process| {
             process
@@ -154,7 +157,7 @@ impl<'a> Forecast<'a> {
         }
 
         forecast.has_traffic = !matched.is_empty();
-        if !forecast.newly_refused.is_empty() {
+        if !forecast.newly_refused.is_empty() || !forecast.newly_denied.is_empty() {
             forecast.verdict = Verdict::Refused;
         } else if forecast.has_traffic && forecast.doubts.is_empty() {
             forecast.verdict = Verdict::Pass;
@@ -275,6 +278,24 @@ impl<'a> Forecast<'a> {
                     .map(|winner| (rule.clone(), winner.clone())),
             );
         }
+    }
+
+    fn judge_denials(&mut self, groups: &[NodeGroup<'a>]) {
+        for NodeGroup { change, observed } in groups {
+            for observed in observed {
+                self.newly_denied.extend(denied::clients(change, observed));
+                self.doubts
+                    .extend(denied::doubt(change, observed).map(String::from));
+            }
+        }
+
+        let matched = HashSet::<&str>::from_iter(self.newly_denied.iter().map(|it| &*it.rule));
+        let rules = groups.iter().flat_map(|it| denied::new_rules(&it.change));
+        self.unmatched_rules.extend(
+            rules
+                .filter(|rule| !matched.contains(rule))
+                .map(String::from),
+        );
     }
 
     /// Adds the changes and the notes. `sent` has the classes of all nodes.

@@ -5,6 +5,7 @@
 //! | `change` | compiles a node's limits of today, and those with the new file |
 //! | `edits` | lists the flags that differ between these |
 //! | `forecast` | judges each noted message by both, and reaches the verdict |
+//! | `denied` | finds the observed clients that `--deny` would shut out |
 //! | `hidden` | finds what the change may do to the messages that the notes only stand for |
 //! | `outranked` | finds the rules that keep a changed one from an observed client |
 //! | `caveats` | says what else the operator should know |
@@ -12,6 +13,7 @@
 
 mod caveats;
 mod change;
+mod denied;
 mod edits;
 mod forecast;
 mod hidden;
@@ -56,14 +58,16 @@ pub(crate) fn plan(args: &PlanArgs) -> Result<EarlyExit, EarlyExit> {
     };
 
     let is_risky = forecast.verdict == Verdict::Unknown || !forecast.warnings.is_empty();
-    Ok(if !forecast.has_traffic {
-        EarlyExit {
-            code: FAILED,
-            ..EarlyExit::done(text)
-        }
-    } else if forecast.verdict == Verdict::Refused || args.strict && is_risky {
-        EarlyExit::finding(text)
-    } else {
-        EarlyExit::done(text)
-    })
+    Ok(
+        if !forecast.has_traffic && forecast.verdict != Verdict::Refused {
+            EarlyExit {
+                code: FAILED,
+                ..EarlyExit::done(text)
+            }
+        } else if forecast.verdict == Verdict::Refused || args.strict && is_risky {
+            EarlyExit::finding(text)
+        } else {
+            EarlyExit::done(text)
+        },
+    )
 }

@@ -15,7 +15,7 @@ use crate::tools::shared::watch_time;
 
 /// The changes come first, and the verdict last.
 pub(super) fn text(forecast: &Forecast<'_>) -> String {
-    let mut parts = vec![changes(forecast), watched(forecast)];
+    let mut parts = vec![changes(forecast), watched(forecast), denied(forecast)];
     if forecast.has_traffic {
         let rules = |title, rules: &mut dyn Iterator<Item = &String>| {
             lines(&TitledTable::new(
@@ -86,6 +86,16 @@ fn changes(forecast: &Forecast<'_>) -> Vec<String> {
     .concat()
 }
 
+fn denied(forecast: &Forecast<'_>) -> Vec<String> {
+    let cells = forecast.newly_denied.iter().map(|it| {
+        let [user, client] = [it.user, it.client].map(|name| name.unwrap_or("-").to_owned());
+        [user, client, it.peer.to_string(), it.rule.clone()]
+    });
+    let [user, client, from] = ["User", "Client", "From"].map(Heading::text);
+    let headings = [user, client, from, RULE];
+    lines(&TitledTable::new("NEWLY DENIED", headings, cells))
+}
+
 /// A row for each pair of a changed rule and one that outranks it.
 fn outranked(forecast: &Forecast<'_>) -> Vec<[String; 2]> {
     let mut rows = Vec::new();
@@ -133,11 +143,16 @@ fn verdict(forecast: &Forecast<'_>) -> Vec<String> {
         Verdict::Pass => {
             vec!["Each observed message that passes today would still pass.".to_owned()]
         }
-        Verdict::Refused => [
-            doubts("Unsure"),
-            vec!["Some messages that pass today would be refused.".to_owned()],
-        ]
-        .concat(),
+        Verdict::Refused => {
+            let mut lines = doubts("Unsure");
+            if !forecast.newly_denied.is_empty() {
+                lines.push("Some clients that may log in today would be denied.".to_owned());
+            }
+            if !forecast.newly_refused.is_empty() {
+                lines.push("Some messages that pass today would be refused.".to_owned());
+            }
+            lines
+        }
         Verdict::Unknown if forecast.has_traffic => doubts("Cannot tell"),
         Verdict::Unknown => vec![NO_TRAFFIC.to_owned()],
     };

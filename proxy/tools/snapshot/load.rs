@@ -296,6 +296,7 @@ impl Loader<'_> {
             peer: problem.peer,
             text: text(&problem.text),
             count: count(problem.count),
+            waiting_bytes: None,
             age_seconds: self.age.as_secs() + u64::from(problem.age),
             node: Some(self.node.to_owned()),
         }

@@ -1,7 +1,7 @@
 //! Rules that choose something for a whole client: its action on oversized messages (`--on-oversize-for`),
 //! whether its limit is advertised (`--no-advertise-to`), and whether the log follows it (`--debug-for`).
 //!
-//! Rates and connections also concern whole clients, and are in `quota`.
+//! Rates and connections also concern whole clients, and are in `quota`. `denials` has the rules of `--deny`.
 
 use std::sync::Arc;
 
@@ -84,7 +84,7 @@ impl Policy {
     }
 
     /// The first rule for each reading of a client's names.
-    fn rules_for<V>(
+    pub(super) fn rules_for<V>(
         &self,
         rules: &RuleSet<V>,
         names: &ClientNames<'_>,

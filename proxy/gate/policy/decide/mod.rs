@@ -9,6 +9,7 @@
 //! `usage` counts what each size rule has done.
 
 pub(super) mod client_rules;
+pub(super) mod denials;
 pub(super) mod limits;
 pub(super) mod management;
 pub(super) mod quota;

@@ -166,6 +166,9 @@ impl Policy {
         if let Some((own, earlier)) = self.quotas().zip(earlier.quotas()) {
             own.inherit_usage(earlier);
         }
+        if let (Some(own), Some(earlier)) = (&self.options.denials, &earlier.options.denials) {
+            own.inherit_usage(earlier);
+        }
     }
 }
 

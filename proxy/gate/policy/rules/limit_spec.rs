@@ -128,6 +128,7 @@ impl LimitSpecError {
             _ => None,
         };
         let value = match (&self.fault, error) {
+            _ if self.flag == "--deny" => "client:meter7",
             _ if [NO_ADVERTISE_TO, "--debug-for"].contains(&self.flag) => {
                 "user:shovel,peer:10.8.0.0/16"
             }

@@ -6,11 +6,12 @@ use super::channel::{ChannelMode, Consumers};
 use super::channels::Channels;
 use super::connection::{Close, Connection, Layer, PendingClose};
 use super::stopping::HeldClose;
-use super::texts::{ACCESS_REFUSED, CloseReason, FRAME_ERROR, REPLY_SUCCESS};
+use super::texts::{ACCESS_REFUSED, CONNECTION_FORCED, CloseReason, FRAME_ERROR, REPLY_SUCCESS};
 use crate::contract::{
     ConsumedQueues, ConsumerStatus, Ending, PerSide, Reason, SIDES, ShutdownCommand, Side,
 };
 use crate::guard::Breach;
+use crate::text::cut;
 use crate::timer::Timer;
 use crate::walk::{EndHandler, FrameHandler};
 
@@ -55,6 +56,14 @@ impl EndHandler for Connection {
             }
             Breach::Unread => self.set_ending(ending),
         }
+    }
+
+    /// After a silent close, a Celery worker exits. After this code, it logs the text and tries again.
+    fn deny_client(&mut self, rule: &str, ending: Ending) {
+        let rule = cut(rule, 128);
+        let text =
+            format!("CONNECTION_FORCED - no further connection is allowed now, set by {rule}");
+        self.end(ending, &CloseReason::new(CONNECTION_FORCED, text));
     }
 
     fn shut_down(&mut self, command: ShutdownCommand<'_>) {

@@ -4,11 +4,9 @@ use parsers::Parsed;
 use parsers::amqp091::{FrameType, frame_header};
 
 use super::connection::{Connection, Layer};
-use super::texts::{CONNECTION_FORCED, CloseReason};
 use super::{BASIC_PUBLISH, METHOD_ID};
-use crate::contract::{Ending, FrameKind, FrameRole, Outline, Reason};
-use crate::text::cut;
-use crate::walk::PacedHandler;
+use crate::contract::{Ending, FrameKind, FrameRole, Outline};
+use crate::walk::{EndHandler, PacedHandler};
 
 impl PacedHandler for Connection {
     fn outline(&self, input: &[u8]) -> Outline {
@@ -45,15 +43,10 @@ impl PacedHandler for Connection {
         Some((header.frame_len(), kind))
     }
 
-    /// After a silent close, a Celery worker exits. After this code, it logs the text and tries again.
-    fn reject_client(&mut self, rule: &str) -> bool {
-        let rule = cut(rule, 128);
-        let text =
-            format!("CONNECTION_FORCED - no further connection is allowed now, set by {rule}");
-        let why = CloseReason::new(CONNECTION_FORCED, text);
+    fn reject_client(&mut self, rule: &str, ending: Ending) -> bool {
         // The broker has not seen the open.
         self.sides.broker.is_cut = true;
-        self.end(Ending::ours(Reason::TooManyConnections), &why);
+        self.deny_client(rule, ending);
         true
     }
 

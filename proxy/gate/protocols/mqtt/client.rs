@@ -24,8 +24,8 @@ pub(super) struct Client {
     pub(super) takes_reasons: bool,
     /// Whether its Will shows it to be a mosquitto bridge.
     pub(super) is_bridge: bool,
-    /// Shows whether two logins have the same password; 0 without one.
-    pub(super) password_hash: u32,
+    /// Shows whether two logins have the same password; none for the enhanced authentication of MQTT 5.0.
+    pub(super) password_hash: Option<u32>,
 }
 
 impl Client {
@@ -39,9 +39,9 @@ impl Client {
             Some(Credentials::Password(password)) => {
                 let mut hasher = DefaultHasher::new();
                 hasher.write(password);
-                hasher.finish() as u32
+                Some(hasher.finish() as u32)
             }
-            Some(Credentials::Method) | None => 0,
+            Some(Credentials::Method) | None => None,
         };
 
         Self {
@@ -63,7 +63,7 @@ impl Client {
             maximum_packet_size: u32::MAX,
             own_limit: None,
             is_bridge: false,
-            password_hash: 0,
+            password_hash: None,
             takes_reasons: false,
         }
     }

@@ -1,10 +1,12 @@
 //! How a connection ends, and with which reason code.
 
+use std::hash::{DefaultHasher, Hash, Hasher};
+
 use super::codes::{MALFORMED_PACKET, NOT_AUTHORIZED, PACKET_TOO_LARGE};
 use super::connection::{Connection, PendingClose};
 use super::refuse::Answer;
 use super::{Fault, Halt, Stage};
-use crate::contract::{Ending, Reason, ShutdownCommand, Side};
+use crate::contract::{Credentials, Ending, Reason, ShutdownCommand, Side};
 use crate::guard::{Breach, size_exceeded};
 use crate::walk::{EndHandler, FrameHandler};
 
@@ -33,6 +35,11 @@ impl EndHandler for Connection {
         self.end(ending, why);
     }
 
+    /// After a DISCONNECT, many libraries would never reconnect.
+    fn deny_client(&mut self, _rule: &str, ending: Ending) {
+        self.end(ending, None);
+    }
+
     fn shut_down(&mut self, command: ShutdownCommand<'_>) {
         if let ShutdownCommand::Drain = command {
             self.end(Ending::ours(Reason::Drain), None);
@@ -46,9 +53,16 @@ impl EndHandler for Connection {
             && !self.has_odd_packet
     }
 
-    fn takeover_password(&self) -> Option<u32> {
-        let has_id = self.guard.identity().client.is_some();
-        has_id.then_some(self.client.as_ref()?.password_hash)
+    fn takeover_credentials(&self) -> Option<Credentials> {
+        self.guard.identity().client?;
+        let password = self.client.as_ref()?.password_hash;
+
+        let mut hasher = DefaultHasher::new();
+        (password, self.guard.subject()).hash(&mut hasher);
+        Some(Credentials {
+            hash: hasher.finish() as u32,
+            are_complete: password.is_some(),
+        })
     }
 
     fn ended(&mut self, ending: Ending) {

@@ -121,7 +121,9 @@ fn a_part_of_a_header_has_no_kind() {
 fn an_opaque_connection_has_no_quota_and_no_job_and_only_the_drain_ends_it() {
     let mut harness = Harness::new(Box::new(Opaque::default()));
     let gate = &mut harness.gate;
-    assert!(gate.quota_names().is_none() && !gate.reject_client("rule"));
+    assert!(
+        gate.quota_names().is_none() && !gate.reject_client("rule", Ending::ours(Reason::Closed))
+    );
     assert_eq!(
         (gate.outline(b"x"), gate.frame_kind(b"x")),
         (Outline::REST, None)

@@ -98,7 +98,8 @@ async fn rival(scene: &Scene, shared: &Arc<Relay>) -> JoinHandle<()> {
     }
     let (bench, broker) = tenant(shared).await;
     if !matches!(scene.rules[..], [(QuotaKind::Connections, _), ..]) {
-        shared.services.quotas.hold_logins(scene.rival);
+        let policy = &shared.settings().policy;
+        shared.services.quotas.hold_logins(policy, scene.rival);
     }
     let stays = sleep(scene.rival);
     tokio::spawn(async move {

@@ -114,6 +114,34 @@ async fn only_the_right_password_lets_a_backlog_pass() {
     assert!(site.shared.services.quotas.full_at() > Instant::now() + 15 * SECOND);
 }
 
+/// The broker decides on enhanced authentication only later, and may refuse the login then.
+#[tokio::test(start_paused = true)]
+async fn a_login_with_enhanced_authentication_lets_no_backlog_pass() {
+    let plain = Connect::new(Version::V5, "d").encode();
+    let enhanced = support::mqtt::packet(0x10, b"\0\x04MQTT\x05\x02\0\0\x04\x15\0\x01m\0\x01d");
+    for (first, second, passes) in [
+        (&plain, &plain, true),
+        (&plain, &enhanced, false),
+        (&enhanced, &plain, false),
+        (&enhanced, &enhanced, false),
+    ] {
+        let shared = with_rate(QuotaKind::Messages, 10, SECOND, Mode::Enforce);
+        let mut old = Line::relayed(&shared, Transport::Tcp, BROKER_IS_UP).await;
+        let backlog = SMALL.repeat(200);
+        old.play(&[
+            (From::Client, first.clone()),
+            (From::Broker, CONNACK_V5.to_vec()),
+            (From::Client, backlog.clone()),
+        ])
+        .await;
+
+        let mut new = Line::relayed(&shared, Transport::Tcp, BROKER_IS_UP).await;
+        new.play(&[(From::Client, second.clone())]).await;
+        old.run(SECOND).await;
+        assert_eq!(old.broker.has_heard(&backlog), passes);
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_login_that_is_not_accepted_delays_only_its_own_client() {
     let other = Connect {

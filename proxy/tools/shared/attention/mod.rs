@@ -1,7 +1,9 @@
 //! What needs attention: the short list with which the terminal and the page begin.
 //!
-//! One row stands for all refusals of a sender, or for all problems of a kind. A sender is a user, or a client without one.
+//! One row stands for all refusals of a sender, or for all problems of a kind or of a rule.
+//! A sender is a user, or a client without one.
 
+mod restraints;
 #[cfg(test)]
 mod tests;
 
@@ -11,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use gate::Direction;
 use serde::Serialize;
 
+use self::restraints::Matter;
 use super::links::{indexes, linked};
 use super::marks::{Standing, percent};
 use super::report::{FullReport, GroupDirection, GroupReport, Mark};
@@ -152,9 +155,9 @@ fn senders(full: &FullReport) -> impl Iterator<Item = (RowIndex, &GroupReport)> 
 }
 
 fn problems(full: &FullReport) -> Vec<Attention> {
-    let kinds = BTreeSet::from_iter(full.problems.iter().map(|it| &it.kind));
-    let rows = kinds.into_iter().filter_map(|kind| {
-        let problems = indexes(&full.problems, |it| it.kind == *kind);
+    let matters = BTreeSet::from_iter(full.problems.iter().map(Matter::of));
+    let rows = matters.into_iter().filter_map(|matter| {
+        let problems = indexes(&full.problems, |it| Matter::of(it) == matter);
         let all = linked(&full.problems, &problems);
         let latest = all.clone().min_by_key(|problem| problem.age_seconds)?;
         let mut names = BTreeSet::from_iter(all.clone().filter_map(|problem| {
@@ -164,7 +167,7 @@ fn problems(full: &FullReport) -> Vec<Attention> {
                 .or(problem.peer.map(|peer| peer.to_string()))
         }));
 
-        Some(Attention {
+        let mut finding = Attention {
             // A problem without a client concerns all clients.
             severity: if names.is_empty() {
                 Severity::Alarm
@@ -178,7 +181,7 @@ fn problems(full: &FullReport) -> Vec<Attention> {
                 }
                 several => counted(several, "client"),
             },
-            summary: kind.clone(),
+            summary: latest.kind.clone(),
             detail: latest.text.clone(),
             count: all
                 .map(|problem| problem.count)
@@ -186,7 +189,11 @@ fn problems(full: &FullReport) -> Vec<Attention> {
             age_seconds: Some(latest.age_seconds),
             problems,
             ..Attention::default()
-        })
+        };
+        if let Matter::Rule(rule) = matter {
+            restraints::describe(&mut finding, rule, &full.problems);
+        }
+        Some(finding)
     });
 
     rows.collect()

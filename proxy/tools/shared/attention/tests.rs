@@ -133,3 +133,26 @@ fn a_client_has_its_own_refusals_and_those_that_it_shares_with_its_user() {
     assert_eq!(report.by_address[0].refusals, [1]);
     assert_eq!(report.full_tables, [""; 0]);
 }
+
+#[test]
+fn the_problems_of_one_rate_are_one_row() {
+    let site = TestSite::new("");
+    for (kind, text) in [
+        ("held client closed", "--rate user:a=1msg/s; a debt"),
+        ("client held", "--rate user:a=1msg/s; a debt"),
+        ("connection ended while delayed", "--rate user:a=1msg/s"),
+        ("client delayed", "--rate user:a=1msg/s"),
+        ("read-ahead full", "--rate user:a=1msg/s"),
+    ] {
+        site.add_problem(ProblemKind::Quota(kind), "a", text);
+    }
+    site.add_problem(ProblemKind::Quota("client held"), "b", "--connections 1");
+    assert_eq!(
+        rows(&site),
+        [
+            "a: client delayed: --rate user:a=1msg/s; \
+             also read-ahead full, connection ended while delayed, client held, held client closed",
+            "b: client held: --connections 1",
+        ]
+    );
+}

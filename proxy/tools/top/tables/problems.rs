@@ -29,10 +29,11 @@ pub(crate) fn attention<'a>(scope: &Scope<'a>) -> Listing<'a> {
             Severity::Alarm => Tone::Alarm,
             Severity::Warning => Tone::Warning,
         };
-        let stable_key = if entry.kind == Concern::Problem {
-            &entry.summary
-        } else {
-            &entry.name
+        // Several rules can have the same kind of problem, and the detail then begins with the rule.
+        let rule = entry.detail.split("; ").find(|part| part.starts_with("--"));
+        let stable_key = match entry.kind {
+            Concern::Problem => (&entry.summary, rule),
+            _ => (&entry.name, None),
         };
         Row::new(
             (entry.kind, stable_key),

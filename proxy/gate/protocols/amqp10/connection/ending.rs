@@ -49,6 +49,11 @@ impl EndHandler for Connection {
         }
     }
 
+    /// After a close, Proton and rhea would never reconnect.
+    fn deny_client(&mut self, _rule: &str, ending: Ending) {
+        self.end(ending, &[]);
+    }
+
     fn shut_down(&mut self, command: ShutdownCommand<'_>) {
         match command {
             ShutdownCommand::WatchForWorkers => {

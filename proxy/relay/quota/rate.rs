@@ -1,0 +1,147 @@
+//! One rate of one connection: the allowance that it shares with others, and the debt that it shares with none.
+//!
+//! A connection takes its client's debt over at its login, and from then on sees only what it adds itself. So no
+//! departure delays a client that is already connected.
+
+use std::sync::Arc;
+
+use gate::policy::{Quota, QuotaKind};
+
+use crate::quotas::{Bucket, Debt, DebtKeys, Nanos, QuotaUsage};
+
+/// A rate that applies to a client.
+#[derive(Debug)]
+pub(super) struct Rate {
+    pub(super) kind: QuotaKind,
+    pub(super) rule: Arc<str>,
+    pub(super) bucket: Arc<Bucket>,
+    usage: Arc<QuotaUsage>,
+    keys: DebtKeys,
+    debt: Debt,
+    /// What the latest message has been charged.
+    last: Charge,
+    /// The bytes or messages that it has taken from the allowance; none unless it has logged in during a loop of bursts.
+    taken_in_loop: Option<u64>,
+}
+
+/// What one message has cost.
+#[derive(Clone, Copy, Debug, Default)]
+struct Charge {
+    /// The bytes or messages that were taken from the allowance.
+    taken: u64,
+    /// The time that was added to the debt.
+    owed: Nanos,
+}
+
+impl Rate {
+    /// A rate without a debt.
+    pub(super) fn new(
+        quota: &Quota,
+        bucket: Arc<Bucket>,
+        keys: DebtKeys,
+        usage: &Arc<QuotaUsage>,
+    ) -> Self {
+        Self {
+            kind: quota.kind,
+            rule: Arc::clone(&quota.rule),
+            bucket,
+            usage: Arc::clone(usage),
+            keys,
+            debt: Debt::default(),
+            last: Charge::default(),
+            taken_in_loop: None,
+        }
+    }
+
+    /// Takes over what the client's earlier connections owe.
+    pub(super) fn log_in(&mut self) {
+        let debts = &self.usage.debts;
+        self.debt = debts.of(self.keys);
+        self.taken_in_loop = debts.is_loop(self.keys, self.usage.now()).then_some(0);
+    }
+
+    /// After a reload, keeps the debt if the rule is unchanged.
+    pub(super) fn continue_from(&mut self, earlier: &Self) {
+        if self.keys.client == earlier.keys.client {
+            self.debt = earlier.debt;
+        }
+    }
+
+    pub(super) fn debt(&self) -> Debt {
+        self.debt
+    }
+
+    /// When the debt lets the next message pass.
+    #[inline]
+    pub(super) fn debt_ready_at(&self) -> Nanos {
+        self.debt.ready_at(&self.bucket)
+    }
+
+    /// The bytes or messages that may pass now.
+    #[inline]
+    pub(super) fn credit(&self, now: Nanos) -> u64 {
+        match self.debt_ready_at() > now {
+            true => 0,
+            false => self.bucket.credit(now),
+        }
+    }
+
+    /// Records that the next message begins.
+    pub(super) fn begun(&mut self) {
+        self.last = Charge::default();
+    }
+
+    /// Charges the allowance.
+    #[inline]
+    pub(super) fn charge(&mut self, now: Nanos, amount: u64) {
+        self.bucket.charge(now, amount);
+        self.last.taken = self.last.taken.saturating_add(amount);
+        if let Some(taken) = &mut self.taken_in_loop {
+            *taken = taken.saturating_add(amount);
+        }
+    }
+
+    /// Charges in a dry run, which has no debts.
+    pub(super) fn charge_dry(&mut self, now: Nanos, amount: u64) {
+        self.bucket.charge_dry(now, amount);
+    }
+
+    /// Charges messages that have passed without their delay. What exceeds the credit is debt.
+    pub(super) fn charge_backlog(&mut self, now: Nanos, amount: u64) {
+        let taken = amount.min(self.credit(now));
+        self.charge(now, taken);
+        if taken == amount {
+            return;
+        }
+
+        let time = self.bucket.time(amount - taken);
+        let add = |debt: &mut Debt| debt.add(time, &self.bucket, now);
+        self.last.owed += add(&mut self.debt);
+        self.usage.debts.change(self.keys, now, add);
+    }
+
+    /// Lets the latest message hold the client's logins, but delay no other message.
+    pub(super) fn waive_last_message(&mut self, now: Nanos) {
+        let Charge { taken, owed } = std::mem::take(&mut self.last);
+        self.bucket.waive(taken);
+
+        let time = self.bucket.time(taken);
+        let waive = |debt: &mut Debt| {
+            debt.shorten_delay(owed.saturating_add(time));
+            debt.add_without_delay(time, now)
+        };
+        waive(&mut self.debt);
+        self.usage.debts.change(self.keys, now, waive);
+    }
+}
+
+impl Drop for Rate {
+    /// The allowance refills while a loop's logins are held. Using both would let it send at twice its rate.
+    fn drop(&mut self) {
+        if let Some(taken) = self.taken_in_loop {
+            let time = self.bucket.time(taken);
+            let now = self.usage.now();
+            self.usage.debts.add_to_loop(self.keys, time, now);
+        }
+    }
+}

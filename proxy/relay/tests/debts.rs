@@ -1,0 +1,118 @@
+//! Who pays for a backlog that has passed at once. All clients here share one rate, one user and one address.
+
+use gate::policy::QuotaKind;
+use support::mqtt::{Connect, Version};
+
+use super::*;
+
+#[tokio::test(start_paused = true)]
+async fn a_departure_delays_only_the_client_that_returns() {
+    for id in ["flooder", ""] {
+        let shared = with_rate(QuotaKind::Messages, 10, SECOND, Mode::Enforce);
+        let mut connected = [
+            log_in_as(&shared, "neighbour").await,
+            log_in_as(&shared, "").await,
+        ];
+        burst(&shared, id, 5_000).await;
+        // A reload must not hand the debt to the connected clients either.
+        shared.services.lifecycle.notify_connections().wake_all();
+
+        let start = Instant::now();
+        let mut newcomer = log_in_as(&shared, "newcomer").await;
+        for client in connected.iter_mut().chain([&mut newcomer]) {
+            publish(client).await;
+        }
+        assert!(start.elapsed() < SECOND / 2, "{id}: {:?}", start.elapsed());
+
+        // While it waits for its debt, it keeps no other client from the rate.
+        sleep(40 * SECOND).await;
+        let mut returned = log_in_as(&shared, id).await;
+        assert_eq!(start.elapsed().as_secs(), 60, "{id}");
+        let neighbour = async {
+            sleep(SECOND).await;
+            for _ in 0..30 {
+                publish(&mut newcomer).await;
+            }
+            assert_eq!(start.elapsed().as_secs(), 63, "{id}");
+        };
+        tokio::join!(publish(&mut returned), neighbour);
+        assert_eq!(start.elapsed().as_secs(), 120, "{id}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_last_messages_of_delayed_neighbours_make_no_loop_of_one_departure() {
+    let shared = with_rate(QuotaKind::Messages, 10, SECOND, Mode::Enforce);
+    let (mut flooder, mut its_broker) = log_in_as(&shared, "flooder").await;
+    let flood = SMALL.repeat(5_000);
+    flooder.client.write_all(&flood).await.unwrap();
+    for number in 0..100 {
+        burst(&shared, &format!("neighbour-{number}"), 2).await;
+        sleep(SECOND / 2).await;
+    }
+    drop(flooder.client);
+    rest(&mut its_broker).await;
+
+    let start = Instant::now();
+    publish(&mut log_in_as(&shared, "newcomer").await).await;
+    assert!(start.elapsed() < SECOND / 2);
+}
+
+/// One client may be ahead of its rate by a minute and a burst. A burst of any size counts for at most two minutes.
+#[tokio::test(start_paused = true)]
+async fn a_loop_of_bursts_gains_nothing_by_new_ids() {
+    const TIME: usize = 290;
+    for messages in [15, 100, 700, 5_000] {
+        for changes_id in [false, true] {
+            let mut shared = with_rate(QuotaKind::Messages, 10, SECOND, Mode::Enforce);
+            Arc::get_mut(&mut shared).unwrap().flags.connect_timeout = 600 * SECOND;
+            let (start, mut bursts) = (Instant::now(), 0);
+            loop {
+                let id = format!("id-{}", bursts * usize::from(changes_id));
+                burst(&shared, &id, messages).await;
+                if start.elapsed() > TIME as u32 * SECOND {
+                    break;
+                }
+                bursts += 1;
+                sleep(SECOND / 200).await;
+            }
+
+            let most = match messages {
+                ..1_200 => (TIME + 62) * 10 / messages + 1,
+                _ => TIME / 60 + 1,
+            };
+            assert!(
+                (most / 2..=most).contains(&bursts),
+                "{bursts} bursts of {messages}, {changes_id}"
+            );
+        }
+    }
+}
+
+/// A client whose broker has accepted it, and the broker's end.
+async fn log_in_as(shared: &Arc<Relay>, id: &str) -> (Bench, DuplexStream) {
+    let connect = Connect::new(Version::V311, id).encode();
+    let bench = Setting::default().join(Arc::clone(shared));
+    bench.connected(&connect, CONNACK_V311).await
+}
+
+/// Waits until one message has reached the broker.
+async fn publish((bench, broker): &mut (Bench, DuplexStream)) {
+    bench.client.write_all(SMALL).await.unwrap();
+    // A delayed client's broker gets pings.
+    while broker.read_u16().await.unwrap() == 0xC000 {}
+    expect(broker, &SMALL[2..]).await;
+}
+
+/// A client logs in, sends messages and leaves. All of them arrive.
+async fn burst(shared: &Arc<Relay>, id: &str, messages: usize) {
+    let (mut bench, mut broker) = log_in_as(shared, id).await;
+    let bytes = SMALL.repeat(messages);
+    bench.client.write_all(&bytes).await.unwrap();
+    drop(bench.client);
+    assert_eq!(rest(&mut broker).await, bytes);
+    drop(broker);
+    bench.relay.await.unwrap();
+}
+
+const SECOND: Duration = Duration::from_secs(1);

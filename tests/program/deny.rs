@@ -1,0 +1,274 @@
+//! `--deny` stops one client, and no other.
+
+use peers::amqp091::words;
+
+use crate::quotas::{counts, messages, named, with_file};
+use crate::support::mqtt::{Connect, PINGREQ, Version};
+use crate::support::{
+    Conversation, From, PROTOCOLS, Peer, amqp10, amqp091, expect_quiet, field, greeting, message,
+    pass, program,
+};
+
+const AMQP10_CLOSE: u8 = 0x18;
+
+/// The rule for the client of [`greeting`].
+fn rule(protocol: &str) -> &'static str {
+    match protocol {
+        "amqp091" => "--deny client:billing",
+        _ => "--deny client:c",
+    }
+}
+
+/// A client with the same user and address as that one.
+fn neighbour(conversation: &Conversation, protocol: &str) -> (Peer, Peer) {
+    let mut steps = greeting(protocol);
+    match protocol {
+        "mqtt" => steps[0].1 = Connect::new(Version::V5, "neighbour").encode(),
+        "amqp10" => steps[2].1 = amqp10::open("neighbour", 16 * 1024),
+        _ => steps[2].1 = amqp091::start_ok("alice", "secret", "neighbour"),
+    }
+    let (client, broker) = conversation.play(&steps);
+    (client, broker.unwrap())
+}
+
+fn forced_close(rule: &str) -> Vec<u8> {
+    let text = format!("CONNECTION_FORCED - no further connection is allowed now, set by {rule}");
+    words::close(320, &text)
+}
+
+fn lines(conversation: &Conversation, message: &str) -> usize {
+    let lines = conversation.sidecar.log_lines().into_iter();
+    lines
+        .filter(|line| field(line, "message") == message)
+        .count()
+}
+
+#[test]
+fn a_reload_ends_a_denied_connection_and_drops_its_backlog() {
+    const RATE: &str = "--rate client:*=1msg/1h";
+    for protocol in PROTOCOLS {
+        let (conversation, reload) = with_file(RATE, &["--threads=2", "--linger=1h"]);
+        let (mut other, mut its_broker) = neighbour(&conversation, protocol);
+        let (mut client, mut broker) = conversation.greeted(protocol);
+        client.send(messages(protocol, 0..3));
+        broker.expect(messages(protocol, 0..1), "the burst");
+        counts(&conversation, "delayed", 1);
+
+        reload(&conversation, &format!("{RATE}\n{}", rule(protocol)));
+        // An AMQP broker gets a close, and an MQTT broker no DISCONNECT, so that it publishes the Will.
+        match protocol {
+            "mqtt" => broker.expect_eof("no further packet"),
+            "amqp091" => {
+                client.expect(forced_close(rule(protocol)), "the reason");
+                amqp091::Frame::expect(&mut broker, (10, 50));
+                broker.send(words::close_ok());
+            }
+            _ => drop(amqp10::Frame::read_until(&mut broker, AMQP10_CLOSE)),
+        }
+        broker.end();
+        client.expect_gone("no further frame");
+        drop(client);
+
+        let line = conversation.sidecar.nth_line("connection closed", 1);
+        assert_eq!(field(&line, "close_reason"), rule(protocol));
+        let lost = messages(protocol, 1..3).len();
+        assert_eq!(field(&line, "lost_sent_bytes"), lost.to_string());
+        counts(&conversation, "denied", 1);
+        let small = message(protocol, 0, 100);
+        pass(&mut other, &mut its_broker, &small, "another message");
+    }
+}
+
+#[test]
+fn an_unfinished_upload_does_not_keep_a_denied_client_connected() {
+    for protocol in PROTOCOLS {
+        let (conversation, reload) = with_file("", &["--linger=1h"]);
+        let (mut client, mut broker) = conversation.greeted(protocol);
+        let beginning = &message(protocol, 0, 100_000)[..5_000];
+        pass(&mut client, &mut broker, beginning, "a part of a frame");
+
+        reload(&conversation, rule(protocol));
+        broker.expect_gone("the end within the frame");
+        client.expect_gone("the end");
+    }
+}
+
+#[test]
+fn a_denied_login_is_held_and_then_closed() {
+    const RULE: &str = "--deny peer:127.0.0.1";
+    for protocol in PROTOCOLS {
+        let (conversation, _reload) = with_file(RULE, &["--connect-timeout=1s"]);
+        let logins = Vec::from_iter((0..3).map(|_| named(&conversation, protocol)));
+        for (mut client, broker, names) in logins {
+            if protocol == "amqp091" {
+                client.expect(forced_close(RULE), "the reason");
+                client.send(words::close_ok());
+            }
+            client.expect_eof("no other answer");
+            assert!(broker.is_none_or(|mut it| it.read_to_the_end().0 < names.len()));
+        }
+
+        counts(&conversation, "denied", 3);
+        let closed = [("side", "sizegate"), ("reason", "closed")];
+        let sidecar = &conversation.sidecar;
+        sidecar.metric_becomes("sizegate_connections_closed_total", &closed, 3.0);
+        assert_eq!(field(&sidecar.nth_line("client denied", 1), "rule"), RULE);
+        assert_eq!(lines(&conversation, "client denied"), 1);
+        assert_eq!(lines(&conversation, "connection closed"), 0);
+    }
+}
+
+#[test]
+fn a_held_login_is_admitted_when_its_line_is_deleted() {
+    for protocol in PROTOCOLS {
+        let (conversation, reload) = with_file("--deny peer:127.0.0.1", &["--connect-timeout=1h"]);
+        let (_client, broker, names) = named(&conversation, protocol);
+        counts(&conversation, "denied", 1);
+
+        reload(&conversation, "");
+        let mut broker = broker.unwrap_or_else(|| conversation.broker.accept());
+        broker.expect(names, "the names of the held client");
+    }
+}
+
+#[test]
+fn denied_logins_take_no_place_and_do_not_reach_an_mqtt_broker() {
+    let rules = "--deny client:other\n--connections 1";
+    let flags = ["--connect-timeout=1h", "--max-connections=1"];
+    let (conversation, _reload) = with_file(rules, &flags);
+    let mut denied = Vec::new();
+    for count in 1..=5 {
+        denied.push(named(&conversation, "mqtt"));
+        counts(&conversation, "denied", count);
+    }
+
+    let (mut client, mut broker) = conversation.client(Version::V5, "healthy");
+    expect_quiet(&mut client, &mut broker);
+    assert_eq!(lines(&conversation, "ceiling exceeded"), 0);
+}
+
+#[test]
+fn a_dry_run_only_reports_a_denied_client_and_says_so() {
+    for protocol in PROTOCOLS {
+        let (conversation, reload) = with_file("", &["--dry-run"]);
+        let earlier = conversation.greeted(protocol);
+        reload(&conversation, "--deny peer:127.0.0.1");
+        let warning = conversation.sidecar.nth_line("rule may not apply", 1);
+        assert!(field(&warning, "hint").contains("remove --dry-run"));
+
+        let later = neighbour(&conversation, protocol);
+        for (mut client, mut broker) in [earlier, later] {
+            let small = message(protocol, 0, 100);
+            pass(&mut client, &mut broker, &small, "a message");
+        }
+        counts(&conversation, "would-deny", 2);
+        conversation.sidecar.nth_line("client would be denied", 1);
+    }
+}
+
+#[test]
+fn a_client_of_an_unknown_protocol_is_denied_only_by_its_own_address() {
+    let stomp = [(From::Client, b"STOMP\n\n\0".to_vec())];
+    let (conversation, reload) = with_file("", &["--connect-timeout=1s"]);
+    let (mut client, broker) = conversation.play(&stomp);
+    let mut broker = broker.unwrap();
+    reload(&conversation, "--deny client:*\n--deny peer:10.0.0.1");
+    pass(&mut client, &mut broker, b"SEND\n\n\0", "a message");
+
+    reload(&conversation, "--deny peer:127.0.0.1");
+    broker.expect_gone("the end");
+    let mut again = conversation.connect();
+    again.send(&stomp[0].1);
+    again.expect_gone("the end of its next connection");
+    counts(&conversation, "denied", 2);
+}
+
+#[test]
+fn other_ways_to_stop_a_client_lead_to_the_right_flag() {
+    for (words, status, advice) in [
+        ("--check --deny address:t", 78, "--limit address:TOPIC=16"),
+        ("--check --connections user:u=0", 0, "--deny user:u"),
+        ("kick meter7", 64, "--deny"),
+        ("--ban meter7", 64, "--deny"),
+        ("block meter7", 64, "--deny"),
+    ] {
+        let output = program().args(words.split(' ')).output().unwrap();
+        let text = [output.stdout, output.stderr].concat();
+        let text = String::from_utf8_lossy(&text);
+        assert!(text.contains(advice), "{words}: {text}");
+        assert_eq!(output.status.code(), Some(status), "{words}");
+    }
+
+    let words = ["--check", "--connections=user:u=none", "--connections=0"];
+    let output = program().args(words).output().unwrap();
+    assert!(output.status.success());
+    let text = [output.stdout, output.stderr].concat();
+    assert!(!String::from_utf8_lossy(&text).contains("--deny"));
+}
+
+#[test]
+fn a_reload_calls_an_exemption_no_limit() {
+    let (conversation, reload) = with_file("", &[]);
+    reload(
+        &conversation,
+        "--connections user:*=none\n--rate user:a=0B/s\n--rate user:b=10msg/s",
+    );
+    let line = conversation.sidecar.nth_line("limits reloaded", 1);
+    let hint = field(&line, "hint");
+    assert!(hint.starts_with("no limit: "), "{hint}");
+    let named = ["user:*=none", "user:a=0B/s", "user:b"].map(|rule| hint.contains(rule));
+    assert_eq!(named, [true, true, false], "{hint}");
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn the_commands_know_denied_clients() {
+    let folder = tempfile::tempdir().unwrap();
+    let (conversation, reload) = with_file("--rate client:c=1msg/1h", &[]);
+    let listen = conversation.sidecar.listen().to_string();
+    let run = |words: &[&str]| {
+        let mut command = program();
+        let output = command.current_dir(&folder).args(words).arg(&listen);
+        let output = output.output().unwrap();
+        (
+            output.status.code(),
+            String::from_utf8(output.stdout).unwrap(),
+        )
+    };
+    let _idle = conversation.client(Version::V5, "idle");
+    let (mut client, mut broker) = conversation.greeted("mqtt");
+    let ping = PINGREQ;
+    client.send([&messages("mqtt", 0..2), &ping[..]].concat());
+    broker.expect([&messages("mqtt", 0..1), &ping[..]].concat(), "a ping");
+    counts(&conversation, "delayed", 1);
+    let (_, top) = run(&["top", "--once"]);
+    assert!(top.contains("1msg/1h; 19.5Ki waiting"), "{top}");
+
+    let rules = "--deny client:idle\n--deny client:typo\n--connections user:u=0\n";
+    std::fs::write(folder.path().join("new"), rules).unwrap();
+    let (code, plan) = run(&["plan", "new"]);
+    let has_line = |text: &str, words: &[&str]| {
+        let mut lines = text.lines();
+        lines.any(|line| words.iter().all(|word| line.contains(word)))
+    };
+    assert_eq!(code, Some(2), "{plan}");
+    assert!(has_line(&plan, &["idle", "127.0.0.1", "--deny"]), "{plan}");
+    assert!(has_line(&plan, &["user:u", "new: no limit"]), "{plan}");
+    assert!(
+        plan.contains("NOTHING SEEN\nRULE\n--deny client:typo"),
+        "{plan}"
+    );
+
+    reload(&conversation, rules);
+    counts(&conversation, "denied", 1);
+    let (_, top) = run(&["top", "--once"]);
+    assert!(has_line(&top, &["never", "--deny client:typo"]), "{top}");
+    assert!(has_line(&top, &["yes", "--deny client:idle"]), "{top}");
+    assert!(has_line(&top, &["client denied", "client:idle"]), "{top}");
+    assert_eq!(run(&["plan", "new"]).0, Some(0));
+
+    let (_, explained) = run(&["explain", "--running", "client:idle"]);
+    assert!(explained.starts_with("login: denied by --deny client:idle"));
+    let (_, suggestion) = run(&["suggest"]);
+    assert!(suggestion.contains(rules), "{suggestion}");
+}
