@@ -18,6 +18,7 @@ pub mod websocket;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::amqp10::annotations::annotation_text;
+    pub use crate::amqp10::flow::{FLOW_PROPERTIES, flow_properties, write_flow};
     pub use crate::amqp10::message::routing_key;
     pub use crate::amqp10::redirect::other_addresses;
     pub use crate::amqp10::size::size_before_body;

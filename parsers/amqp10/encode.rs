@@ -69,6 +69,16 @@ pub fn attach(out: &mut Vec<u8>, channel: Channel, attach: &Attach<'_>) {
 
 /// Appends a flow (AMQP 1.0 §2.7.4).
 pub fn flow(out: &mut Vec<u8>, channel: Channel, flow: &Flow) {
+    flow_with(out, channel, flow, None);
+}
+
+/// Appends a flow with this encoded map as its properties.
+pub(super) fn flow_with(
+    out: &mut Vec<u8>,
+    channel: Channel,
+    flow: &Flow,
+    properties: Option<&[u8]>,
+) {
     amqp(out, channel, 0x13, |list| {
         list.value(flow.next_incoming_id.map(uint))
             .value(Some(uint(flow.incoming_window)))
@@ -79,7 +89,8 @@ pub fn flow(out: &mut Vec<u8>, channel: Channel, flow: &Flow) {
             .value(flow.link_credit.map(uint))
             .value(flow.available.map(uint))
             .value(if_true(flow.drain))
-            .value(if_true(flow.echo));
+            .value(if_true(flow.echo))
+            .value(properties);
     });
 }
 

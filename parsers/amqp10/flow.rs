@@ -1,9 +1,10 @@
 //! Flow: the windows of a session, and the credit of a link.
 
 use super::descriptor::Descriptor;
+use super::encode;
 use super::fault::Malformed;
-use super::fields::{Field, boolean, mandatory, optional, uint};
-use super::frame_header::Handle;
+use super::fields::{Field, NULL, boolean, mandatory, optional, uint};
+use super::frame_header::{Channel, Handle};
 use super::performative::Performative;
 
 /// A flow (AMQP 1.0 §2.7.4) for a session and, if it has a handle, for a link.
@@ -58,6 +59,19 @@ impl Performative<'_> {
     pub fn flow(&self) -> Result<Flow, Malformed> {
         self.read(Descriptor::Flow, flow)
     }
+}
+
+/// The index of the properties of a flow.
+pub const FLOW_PROPERTIES: usize = 10;
+
+/// The encoded properties of a flow, unless they are absent.
+pub fn flow_properties<'a>(flow: &Performative<'a>) -> Option<&'a [u8]> {
+    flow.field(FLOW_PROPERTIES).filter(|it| **it != [NULL])
+}
+
+/// Appends a flow with these encoded properties.
+pub fn write_flow(out: &mut Vec<u8>, channel: Channel, flow: &Flow, properties: Option<&[u8]>) {
+    encode::flow_with(out, channel, flow, properties);
 }
 
 fn flow(fields: &[u8]) -> Field<'_, Flow> {

@@ -16,7 +16,7 @@ pub mod encode;
 mod error;
 mod fault;
 mod fields;
-mod flow;
+pub(crate) mod flow;
 mod frame_header;
 mod identity;
 mod list;

@@ -34,6 +34,7 @@ mod mistakes;
 mod monitoring;
 mod name_service;
 mod network;
+mod polls;
 mod pools;
 mod pressure;
 mod proxy_header;

@@ -33,6 +33,8 @@ pub(in crate::relay) struct Pacer {
     lag: Option<Arc<str>>,
     /// Whether the read-ahead has been full since then.
     has_overflowed: bool,
+    /// The rule that still delayed messages when the broker closed the connection, and so discards them.
+    lag_at_close: Option<Arc<str>>,
     /// The client's bytes at the last call of [`Pacer::has_received`].
     received: u64,
     /// The most that the client could read ahead, for the forecast of a dry run.
@@ -86,6 +88,7 @@ impl Pacer {
                     free: 0,
                     lag: None,
                     has_overflowed: false,
+                    lag_at_close: None,
                     received: 0,
                     max_ahead: ReadAhead::max_len(shared.memory().budget()),
                 })
@@ -299,6 +302,8 @@ impl Pacer {
         if let Some(rule) = self.lag.take().filter(|_| has_cost) {
             let lost = (!self.has_overflowed).then_some(lost);
             self.tenant.report(Restraint::Ended(lost), rule);
+        } else if let Some(rule) = self.lag_at_close.take() {
+            self.tenant.report(Restraint::Ended(None), rule);
         }
     }
 
@@ -318,6 +323,14 @@ impl Pacer {
         }
         if is_ending {
             self.tenant.leave_places();
+        }
+        if is_delayed
+            && gate
+                .info()
+                .closed_by
+                .is_some_and(|it| it.side == Side::Broker)
+        {
+            self.lag_at_close.clone_from(&self.lag);
         }
 
         if let Some(rejection) = self.tenant.take_expired_hold() {

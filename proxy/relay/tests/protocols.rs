@@ -69,7 +69,7 @@ impl TestProtocol {
         }
     }
 
-    fn amqp091() -> Self {
+    pub(super) fn amqp091() -> Self {
         let start_ok = StartOk {
             client_properties: Table(b""),
             mechanism: b"PLAIN",
@@ -127,7 +127,11 @@ impl TestProtocol {
 
     /// A relay whose client the broker has accepted.
     pub(super) async fn greeted(&self, setting: Setting) -> (Bench, DuplexStream) {
-        let mut bench = setting.start();
+        self.greet(setting.start()).await
+    }
+
+    /// Plays the handshake through this relay.
+    pub(super) async fn greet(&self, mut bench: Bench) -> (Bench, DuplexStream) {
         let mut broker = None;
         for (side, bytes) in &self.greeting {
             if *side == Side::Client {

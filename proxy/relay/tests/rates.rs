@@ -170,6 +170,28 @@ async fn a_backlog_is_lost_when_its_broker_has_closed() {
     assert_eq!(lost_bytes(&shared, "send"), 10 * SMALL.len() - arrived);
 }
 
+/// The broker reads on until the client has answered its close, but discards the messages.
+#[tokio::test(start_paused = true)]
+async fn a_backlog_behind_the_close_of_a_broker_is_reported() {
+    let shared = with_rate(QuotaKind::Messages, 1, SECOND, Mode::Enforce);
+    let amqp = protocols::TestProtocol::amqp091();
+    let bench = Setting::default().join(Arc::clone(&shared));
+    let (mut bench, mut broker) = amqp.greet(bench).await;
+    let ([close, close_ok], message) = (&amqp.close, &amqp.refused);
+    bench.client.write_all(&message.repeat(10)).await.unwrap();
+    expect(&mut broker, message).await;
+
+    broker.write_all(close).await.unwrap();
+    expect(&mut bench.client, close).await;
+    bench.client.write_all(close_ok).await.unwrap();
+    drop(bench.client);
+    rest(&mut broker).await;
+    drop(broker);
+    bench.relay.await.unwrap();
+
+    assert_eq!(events(&shared, "ended-delayed"), 1);
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_full_read_ahead_keeps_reading_and_reports_what_may_be_lost() {
     let shared = with_rate(QuotaKind::Messages, 20, SECOND, Mode::Enforce);

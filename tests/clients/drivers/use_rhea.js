@@ -58,6 +58,14 @@ module.exports = (seen, { websocket, ...options }) => ({
         receiver.close();
         await once(receiver, 'receiver_close');
     },
+    // Grants a credit of 1 with `drain`, and returns the number of messages that arrive before the end of the drain.
+    async drain(address) {
+        const receiver = this.connection.open_receiver({ source: address, credit_window: 0 });
+        await once(receiver, 'receiver_open');
+        receiver.drain = true;
+        receiver.add_credit(1);
+        return Promise.race([once(receiver, 'message').then(() => 1), once(receiver, 'receiver_drained').then(() => 0)]);
+    },
     async close() {
         this.isClosing = true;
         this.connection.close();

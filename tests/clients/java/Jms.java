@@ -80,6 +80,13 @@ public abstract class Jms extends Driver {
         listen(own, own.createQueue(address));
     }
 
+    /** Asks a queue for a message with {@code receiveNoWait}, and returns the number that it got. */
+    public int drain(String address) throws JMSException {
+        try (var consumer = session.createConsumer(session.createQueue(address))) {
+            return consumer.receiveNoWait() == null ? 0 : 1;
+        }
+    }
+
     private void listen(Session own, Queue queue) throws JMSException {
         own.createConsumer(queue).setMessageListener(message -> {
             try {

@@ -9,8 +9,16 @@
 //!     the sender is sent 10 from delivery-count 1: up to 11 in its own count, which are 7 more than 4
 //! If 2 of the others are pre-settled and not settled by the broker, 2 of the 7 are withheld.
 //! ```
+//!
+//! A flow replaces the one before it, so a flow in the receiver's name repeats all that the receiver still asks for. A
+//! flow of the sender can cross such a flow, and must not tell the receiver that its credit is used up.
 
-use parsers::amqp10::{Flow, Scalar, encode::uint};
+use parsers::amqp10::encode::{boolean, uint};
+use parsers::amqp10::{Flow, Scalar};
+
+/// The longest properties that a flow in the receiver's name repeats. With them, it fits the smallest maximum frame
+/// size (AMQP 1.0 §2.4.1).
+const MAX_PROPERTIES: usize = 400;
 
 /// Counts the deliveries of one link. Counts wrap.
 #[derive(Debug, Default)]
@@ -23,6 +31,8 @@ pub(super) struct LinkCredit {
     refused: u32,
     /// The receiver's last flow.
     grant: Option<Grant>,
+    /// The encoded properties of that flow.
+    properties: Option<Box<[u8]>>,
     /// The link-credit of the last flow that granted more or less credit in total. A flow that only
     /// repeats the total does not count.
     granted: u32,
@@ -42,6 +52,26 @@ pub(super) struct Grant {
     pub(super) link_credit: u32,
     /// Whether the sender has to use the credit up or return it.
     pub(super) drain: bool,
+    /// Whether the receiver waits for a flow of the sender.
+    pub(super) echo: bool,
+}
+
+impl Grant {
+    fn of(flow: &Flow) -> Option<Self> {
+        Some(Self {
+            delivery_count: flow.delivery_count,
+            link_credit: flow.link_credit?,
+            drain: flow.drain,
+            echo: flow.echo,
+        })
+    }
+
+    /// The credit that remains at this delivery-count of the receiver.
+    fn left_at(&self, delivery_count: u32, initial: Option<u32>) -> Option<u32> {
+        let known = self.delivery_count.or(initial)?;
+        let ahead = i64::from(delivery_count.wrapping_sub(known) as i32);
+        u32::try_from((i64::from(self.link_credit) - ahead).max(0)).ok()
+    }
 }
 
 impl LinkCredit {
@@ -77,12 +107,35 @@ impl LinkCredit {
         self.unsettled
     }
 
+    /// Records a sender's flow. Returns the fields that change on the way to the receiver. `is_refusing` says whether
+    /// the current delivery is refused.
+    pub(super) fn report(&mut self, flow: &Flow, is_refusing: bool) -> Vec<(usize, Scalar)> {
+        if let Some(grant) = &mut self.grant {
+            grant.echo = false;
+        }
+        let Some(count) = flow.delivery_count else {
+            return Vec::new();
+        };
+
+        let mut changes = Vec::new();
+        let seen = self.seen(count, is_refusing);
+        if seen != count {
+            changes.push((Flow::DELIVERY_COUNT, uint(seen)));
+        }
+        if let Some(credit) = self.credit_unknown_to_sender(flow, seen) {
+            changes.push((Flow::LINK_CREDIT, uint(credit)));
+            // Libraries take this flag for the end of the drain, which only follows the renewed credit.
+            changes.extend(flow.drain.then(|| (Flow::DRAIN, boolean(false))));
+        }
+
+        changes
+    }
+
     /// Translates the sender's delivery-count for the receiver, by leaving out refused deliveries.
-    /// `is_refusing` says whether the current delivery is refused.
     ///
     /// Some senders count a delivery at its first frame and some at its last, because AMQP 1.0 §2.6.7
     /// leaves that open. A count beyond the deliveries means that the sender returned credit.
-    pub(super) fn seen(&mut self, delivery_count: u32, is_refusing: bool) -> u32 {
+    fn seen(&mut self, delivery_count: u32, is_refusing: bool) -> u32 {
         let mut unseen = self.refused;
         if let Some(initial) = self.initial {
             let said = delivery_count.wrapping_sub(initial);
@@ -94,22 +147,26 @@ impl LinkCredit {
         delivery_count.wrapping_sub(unseen)
     }
 
-    /// The link-credit to state in a flow from the sender to the receiver, with this delivery-count; none unless the
-    /// last flow to the sender withheld credit.
-    pub(super) fn stated(&self, delivery_count: u32) -> Option<u32> {
-        let grant = self.grant.filter(|_| self.withheld > 0)?;
-        let known = grant.delivery_count.or(self.initial)?;
-        let ahead = i64::from(delivery_count.wrapping_sub(known) as i32);
-        u32::try_from((i64::from(grant.link_credit) - ahead).max(0)).ok()
+    /// The receiver's remaining credit at this delivery-count, if the sender's flow has less, because credit is
+    /// withheld or its renewal is on the way.
+    fn credit_unknown_to_sender(&self, flow: &Flow, seen: u32) -> Option<u32> {
+        let grant = self.grant.filter(|_| self.differs())?;
+        if flow.drain && !grant.drain {
+            // This ends an earlier drain, which nobody is asked to end again.
+            return None;
+        }
+        let left = grant.left_at(seen, self.initial)?;
+        (flow.link_credit? < left).then_some(left)
     }
 
     /// Records a receiver's flow. Returns the fields that change on the way to the sender.
-    pub(super) fn grant(&mut self, flow: &Flow) -> Vec<(usize, Scalar)> {
-        let grant = flow.link_credit.map(|link_credit| Grant {
-            delivery_count: flow.delivery_count,
-            link_credit,
-            drain: flow.drain,
-        });
+    pub(super) fn grant(&mut self, flow: &Flow, properties: Option<&[u8]>) -> Vec<(usize, Scalar)> {
+        let properties = properties.filter(|it| it.len() <= MAX_PROPERTIES);
+        if self.properties.as_deref() != properties {
+            self.properties = properties.map(Into::into);
+        }
+
+        let grant = Grant::of(flow);
         let before = self.allowed();
         self.grant = grant;
         if let (Some(grant), Some(now)) = (grant, self.allowed()) {
@@ -151,9 +208,8 @@ impl LinkCredit {
             self.withheld == 0 || !grant.drain,
             "a drain gets all credit"
         );
-        let differs = self.refused != 0 || self.withheld != 0;
         let delivery_count = match self.allowed() {
-            Some((known, _)) if differs => Some(known),
+            Some((known, _)) if self.differs() => Some(known),
             _ => grant.delivery_count,
         };
         Some(Grant {
@@ -168,13 +224,24 @@ impl LinkCredit {
         self.grant.is_some()
     }
 
-    /// Takes back the rest of the credit, in the name of the receiver (AMQP 1.0 §2.6.10).
+    /// Whether the receiver allows no further delivery.
+    pub(super) fn is_used_up(&self) -> bool {
+        self.left().is_some_and(|left| left <= 0)
+    }
+
+    /// The encoded properties of the receiver's last flow.
+    pub(super) fn properties(&self) -> Option<Box<[u8]>> {
+        self.properties.clone()
+    }
+
+    /// Takes back the rest of the credit and asks for an answer, in the name of the receiver (AMQP 1.0 §2.6.10).
     pub(super) fn revoke(&mut self) {
         let received = self.begun.wrapping_sub(self.refused);
         self.grant = Some(Grant {
             delivery_count: self.initial.map(|initial| initial.wrapping_add(received)),
             link_credit: 0,
             drain: false,
+            echo: true,
         });
     }
 
@@ -195,6 +262,11 @@ impl LinkCredit {
         let gain = withheld - i64::from(self.withheld_now());
         let half = i64::from((self.granted / 2).max(1));
         gain > 0 && (left <= withheld || gain >= half)
+    }
+
+    /// Whether the sender is sent other numbers than the receiver has granted.
+    fn differs(&self) -> bool {
+        self.refused != 0 || self.withheld != 0
     }
 
     /// The last credit of the receiver: its delivery-count in the sender's numbers, and its link-credit.

@@ -8,7 +8,7 @@ use parsers::amqp10::{
     AmqpError, Channel, Close, Detach, Disposition, End, Flow, Handle, InfoValue, Outcome, Role,
     condition,
 };
-use parsers::internal::undeliverable_state;
+use parsers::internal::{undeliverable_state, write_flow};
 
 use super::reports::Precision;
 use super::translate::IdRun;
@@ -31,8 +31,8 @@ pub(super) enum OwnFrame {
     },
     /// The sender's settlement of these delivery-ids of the receiver.
     Settled(IdRun),
-    /// A flow.
-    Flow(Flow),
+    /// A flow, and its encoded properties.
+    Flow(Flow, Option<Box<[u8]>>),
     /// A detach that closes the link, with the handle of the side in whose name it is sent.
     Detach(Handle, Cause),
     /// An end of the session.
@@ -86,7 +86,7 @@ impl OwnFrame {
                 let error = Some(cause.error());
                 encode::end(out, channel, &End { error });
             }
-            Self::Flow(flow) => encode::flow(out, channel, flow),
+            Self::Flow(flow, properties) => write_flow(out, channel, flow, properties.as_deref()),
             Self::Detach(handle, cause) => {
                 let detach = Detach {
                     handle: *handle,

@@ -62,6 +62,8 @@ pub struct Link {
     pub count: i64,
     /// Deliveries that the receiver allows in total: delivery-count and link-credit.
     allowed: i64,
+    /// The highest such total. Deliveries up to it may cross a pause.
+    most_allowed: i64,
     /// The last link-credit that changed this total, and the total in the last flow.
     pub granted: u32,
     stated: i64,
@@ -69,6 +71,13 @@ pub struct Link {
     may_drain: i64,
     /// Whether the receiver has asked the sender to use its credit or return it.
     pub drain: bool,
+    /// The delivery-count above which only the current drain can end; none after a later flow.
+    drain_floor: Option<i64>,
+    has_paused: bool,
+    /// Whether the receiver's last flow has `echo`, and no flow has arrived since.
+    pub awaits_echo: bool,
+    /// Whether the sender's last flow from the receiver has `echo`, and is not answered.
+    owes_echo: bool,
     counts: Counts,
     credit_may_shrink: bool,
     /// The index of the delivery whose last frame is missing.
@@ -80,6 +89,11 @@ pub struct Link {
 impl Link {
     pub fn credit(&self) -> i64 {
         self.allowed - self.count
+    }
+
+    /// Whether the receiver has allowed a further delivery, also if it has paused since.
+    pub(super) fn may_receive(&self) -> bool {
+        self.count < self.most_allowed
     }
 
     /// A flow with the fields of the link and of its session.
@@ -128,6 +142,16 @@ impl Link {
             self.name,
             self.count
         );
+        let ends_drain = flow.drain && flow.link_credit == Some(0);
+        let is_of_current = self.drain_floor.is_some_and(|floor| counted >= floor);
+        assert!(
+            !(ends_drain && is_of_current) || counted >= self.allowed,
+            "{}: a drain up to {} ends at {counted}, so a transfer may follow",
+            self.name,
+            self.allowed
+        );
+
+        self.awaits_echo = false;
         self.count = self.count.max(counted);
         if self.credit() == 0 {
             self.drain = false;
@@ -176,8 +200,25 @@ impl Peer {
         let receiver = &mut self.sessions[session].links[link];
         assert_eq!(receiver.role, Role::Receiver);
         receiver.allowed = receiver.allowed.max(receiver.count + i64::from(credit));
-        receiver.drain = false;
+        (receiver.drain, receiver.drain_floor) = (false, None);
         self.send_link_flow(session, link, false);
+    }
+
+    /// Leaves the sender this much credit, and asks for an answer (AMQP 1.0 §2.6.10).
+    pub fn pause(&mut self, session: usize, link: usize, credit: u32) {
+        let receiver = &mut self.sessions[session].links[link];
+        assert_eq!(receiver.role, Role::Receiver);
+        receiver.allowed = receiver.count + i64::from(credit);
+        receiver.has_paused = true;
+        (receiver.drain, receiver.drain_floor) = (false, None);
+        self.send_link_flow(session, link, true);
+    }
+
+    /// Answers the `echo` of the receiver's last flow, if a sender that answers late still owes that.
+    pub fn answer_echo(&mut self, session: usize, link: usize) {
+        if std::mem::take(&mut self.sessions[session].links[link].owes_echo) {
+            self.send_link_flow(session, link, false);
+        }
     }
 
     /// Asks the sender to use its credit or return it (AMQP 1.0 §2.6.7).
@@ -185,7 +226,14 @@ impl Peer {
         let receiver = &mut self.sessions[session].links[link];
         assert_eq!(receiver.role, Role::Receiver);
         receiver.drain = receiver.credit() > 0;
-        receiver.may_drain = receiver.allowed;
+        // The end of an earlier drain may be on its way. After a pause, it may exceed that drain's total.
+        let earlier_end = match receiver.may_drain {
+            0 => -1,
+            _ if receiver.has_paused => receiver.most_allowed,
+            total => total,
+        };
+        receiver.drain_floor = Some(earlier_end + 1);
+        receiver.may_drain = receiver.may_drain.max(receiver.allowed);
         self.send_link_flow(session, link, false);
     }
 
@@ -197,6 +245,8 @@ impl Peer {
             ..session.links[link].flow(session)
         };
         let link = &mut session.links[link];
+        link.most_allowed = link.most_allowed.max(link.allowed);
+        link.awaits_echo = echo && link.role == Role::Receiver;
         if link.allowed != link.stated {
             link.granted = flow.link_credit.unwrap_or(0);
             link.stated = link.allowed;
@@ -226,7 +276,9 @@ impl Peer {
             Role::Sender => link.on_grant(flow),
             Role::Receiver => link.on_count(flow),
         }
-        if flow.echo {
+        if role == Role::Sender && self.terms.answers_late {
+            link.owes_echo = flow.echo;
+        } else if flow.echo {
             self.send_link_flow(at, nth, false);
         }
         if role == Role::Sender {
@@ -346,6 +398,11 @@ impl Peer {
             stated: 0,
             may_drain: 0,
             drain: false,
+            most_allowed: 0,
+            drain_floor: None,
+            has_paused: false,
+            awaits_echo: false,
+            owes_echo: false,
             counts: self.terms.counts,
             credit_may_shrink: self.terms.credit_may_shrink,
             open: None,

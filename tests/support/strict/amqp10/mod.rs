@@ -53,6 +53,8 @@ pub struct PeerTerms {
     pub says_unsettled: bool,
     /// Whether its credit may be reduced.
     pub credit_may_shrink: bool,
+    /// Whether it answers an `echo` only when a test says so, and forgets it at the next flow, as RabbitMQ 4 does.
+    pub answers_late: bool,
 }
 
 /// One side of a connection.

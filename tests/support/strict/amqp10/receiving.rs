@@ -163,7 +163,7 @@ impl Session {
         let link = &mut self.links[nth];
         let name = &link.name;
         assert_eq!(link.role, Role::Receiver, "{name}: a delivery to a sender");
-        assert!(link.credit() > 0, "{name}: a delivery without credit");
+        assert!(link.may_receive(), "{name}: a delivery without credit");
         let id = transfer.delivery_id.expect("a delivery-id");
         self.first_received_id.get_or_insert(id);
         let tag = transfer.delivery_tag.expect("a tag").to_vec();

@@ -240,7 +240,7 @@ impl Link {
         }
         self.stop = Stop::Requested;
         self.credit.revoke();
-        self.renew_credit().map(|flow| Flow { echo: true, ..flow })
+        self.renew_credit()
     }
 
     /// Whether sizegate has taken its credit back.

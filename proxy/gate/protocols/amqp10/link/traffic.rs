@@ -1,6 +1,5 @@
 //! The deliveries of a link, and the credit that they use.
 
-use parsers::amqp10::encode::uint;
 use parsers::amqp10::{Flow, ReceiverSettleMode, Scalar, Transfer, WholeDelivery, whole_delivery};
 
 use super::super::Halt;
@@ -180,23 +179,18 @@ impl Link {
     }
 
     /// Records the link fields of a flow. Returns those that change on the way to the other side.
-    pub(in super::super) fn flow(&mut self, from: Side, flow: &Flow) -> Vec<(usize, Scalar)> {
+    pub(in super::super) fn flow(
+        &mut self,
+        from: Side,
+        flow: &Flow,
+        properties: Option<&[u8]>,
+    ) -> Vec<(usize, Scalar)> {
         if from != self.sender {
-            return self.credit.grant(flow);
+            return self.credit.grant(flow, properties);
         }
-        let mut changes = Vec::new();
-        if let Some(count) = flow.delivery_count {
-            let current = self.current();
-            let is_refusing =
-                current.is_some_and(|it| it.is_refused() && it.received_id().is_none());
-            let seen = self.credit.seen(count, is_refusing);
-            if seen != count {
-                changes.push((Flow::DELIVERY_COUNT, uint(seen)));
-            }
-            let credit = self.credit.stated(seen);
-            changes.extend(credit.map(|credit| (Flow::LINK_CREDIT, uint(credit))));
-        }
-        changes
+        let current = self.current();
+        let is_refusing = current.is_some_and(|it| it.is_refused() && it.received_id().is_none());
+        self.credit.report(flow, is_refusing)
     }
 
     /// The link fields of a flow that renews the sender's credit, in the name of the receiver.
@@ -207,8 +201,19 @@ impl Link {
             delivery_count: grant.delivery_count.or(self.credit.initial()),
             link_credit: Some(grant.link_credit),
             drain: grant.drain,
+            echo: grant.echo,
             ..Flow::default()
         })
+    }
+
+    /// Whether its receiver allows no further delivery.
+    pub(in super::super) fn is_out_of_credit(&self) -> bool {
+        self.credit.is_used_up()
+    }
+
+    /// The encoded properties of its receiver's last flow.
+    pub(in super::super) fn flow_properties(&self) -> Option<Box<[u8]>> {
+        self.credit.properties()
     }
 
     /// Whether the client needs a flow now, because settlements have released credit.

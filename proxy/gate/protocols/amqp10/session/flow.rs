@@ -2,6 +2,7 @@
 
 use parsers::amqp10::encode::{null, uint};
 use parsers::amqp10::{Disposition, Flow, Performative, Role, Scalar};
+use parsers::internal::{FLOW_PROPERTIES, flow_properties};
 
 use super::super::Halt;
 use super::super::connection::Context;
@@ -58,16 +59,21 @@ impl Session {
         }
 
         if let Some(handle) = flow.handle {
+            let properties = flow_properties(body);
             match self.key(from, handle) {
                 Some(key) if !hides_link && self.links[key].drops_for().is_none() => {
-                    changes.extend(self.links[key].flow(from, &flow));
+                    changes.extend(self.links[key].flow(from, &flow, properties));
                     if from == Side::Client {
                         self.send_credit_if_due(key, cx);
                     }
                 }
                 None if !self.retired.of(from).contains_key(&handle) => {}
                 // The fields of the session are valid. The other side no longer knows the link.
-                _ => changes.extend((Flow::HANDLE..=Flow::DRAIN).map(|field| (field, null()))),
+                _ => {
+                    let of_link =
+                        (Flow::HANDLE..=Flow::DRAIN).chain(properties.map(|_| FLOW_PROPERTIES));
+                    changes.extend(of_link.map(|field| (field, null())));
+                }
             }
         }
 
@@ -78,8 +84,21 @@ impl Session {
         }
     }
 
-    /// A flow with these link fields that renews the window of `from`, in the name of the other side.
-    pub(super) fn flow_to(&mut self, from: Side, link: Flow) -> Option<Flow> {
+    /// Sends a flow with these link fields and properties, in the name of the other side.
+    pub(super) fn send_flow(
+        &mut self,
+        to: Side,
+        link: Flow,
+        properties: Option<Box<[u8]>>,
+        cx: &mut Context<'_>,
+    ) {
+        if let Some(flow) = self.flow_to(to, link) {
+            self.send(to, OwnFrame::Flow(flow, properties), cx);
+        }
+    }
+
+    /// A flow with these link fields that renews the window of `from`.
+    fn flow_to(&mut self, from: Side, link: Flow) -> Option<Flow> {
         let (next_incoming_id, incoming_window) =
             self.deliveries.of_mut(from).window.advertise()?;
         let (next_outgoing_id, outgoing_window) =
@@ -94,13 +113,16 @@ impl Session {
     }
 
     /// Sends a flow to the sender of a link, which restores its credit and its window.
+    ///
+    /// A receiver that has paused has no credit to restore. RabbitMQ would take such a flow in place of the pause, and
+    /// answer neither.
     pub(super) fn restore_credit(&mut self, key: LinkKey, cx: &mut Context<'_>) {
-        let from = self.links[key].sender();
-        let Some(credit) = self.links[key].renew_credit() else {
-            return self.keep_window_open(from, cx);
-        };
-        if let Some(flow) = self.flow_to(from, credit) {
-            self.send(from, OwnFrame::Flow(flow), cx);
+        let link = &mut self.links[key];
+        let (sender, properties) = (link.sender(), link.flow_properties());
+
+        match link.renew_credit().filter(|_| !link.is_out_of_credit()) {
+            Some(credit) => self.send_flow(sender, credit, properties, cx),
+            None => self.keep_window_open(sender, cx),
         }
     }
 
@@ -121,10 +143,8 @@ impl Session {
     /// Renews the window of a sender once it has used half of the window for dropped frames. The
     /// receiver does not see these frames and would not renew the window.
     pub(super) fn keep_window_open(&mut self, from: Side, cx: &mut Context<'_>) {
-        if self.deliveries.of(from).window.needs_renewal()
-            && let Some(flow) = self.flow_to(from, Flow::default())
-        {
-            self.send(from, OwnFrame::Flow(flow), cx);
+        if self.deliveries.of(from).window.needs_renewal() {
+            self.send_flow(from, Flow::default(), None, cx);
         }
     }
 

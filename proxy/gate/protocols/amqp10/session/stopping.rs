@@ -8,7 +8,6 @@ use parsers::amqp10::Flow;
 
 use super::super::connection::Context;
 use super::super::link::Link;
-use super::super::refuse::OwnFrame;
 use super::Session;
 use crate::contract::Side;
 use crate::guard::StopScope;
@@ -62,9 +61,7 @@ impl Session {
         let links = self.links.values_mut();
         let meant = links.filter(|link| scope == StopScope::All || link.expects_lasting_jobs());
         for stop in Vec::from_iter(meant.filter_map(Link::stop)) {
-            if let Some(flow) = self.flow_to(Side::Broker, stop) {
-                self.send(Side::Broker, OwnFrame::Flow(flow), cx);
-            }
+            self.send_flow(Side::Broker, stop, None, cx);
         }
         true
     }

@@ -36,6 +36,7 @@ impl Amqp10 {
             says_unsettled: false,
             // Only a shutdown takes credit back, and only from the broker.
             credit_may_shrink: side != Client && scene.end == SceneEnd::Shutdown,
+            answers_late: false,
         };
         let mut peer = amqp10::Peer::new(side, terms);
         peer.idle_time_out = Some(scene.keep_alive.as_millis() as u32).filter(|period| *period > 0);

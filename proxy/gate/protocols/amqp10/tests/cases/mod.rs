@@ -11,6 +11,7 @@ mod losses;
 mod presettled;
 mod rare;
 mod refusals;
+mod requests;
 mod stopping;
 mod transactions;
 mod words;

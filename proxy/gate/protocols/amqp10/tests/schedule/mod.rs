@@ -105,6 +105,24 @@ proptest! {
     }
 
     #[test]
+    fn drains_and_pauses_survive_a_refusal(
+        (terms, plan) in prop_oneof![
+            (Just(Terms::USUAL), Plan::any(Scope::PAUSES)),
+            (Just(UNSETTLED), Plan::any(Scope::MESSAGES_AND_PAUSES)),
+        ],
+    ) {
+        let mut play = Play::begin(terms, &plan);
+        for op in &plan.ops {
+            play.play(op);
+        }
+
+        play.assert_answered();
+        play.finish();
+        play.play_small_round();
+        play.assert_refusals(Refusals::Alone);
+    }
+
+    #[test]
     fn a_refused_link_affects_no_other_link(plan in Plan::any(Scope::USUAL)) {
         let mut play = play(Terms::with(OnOversize::Detach), &plan);
         play.assert_refusals(Refusals::WithLink);

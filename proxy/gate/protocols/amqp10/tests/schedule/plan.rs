@@ -43,6 +43,10 @@ pub(super) enum Op {
     Credit { link: usize, credit: u32 },
     /// The receiver of a link asks for its credit back.
     Drain { link: usize },
+    /// The receiver of a link leaves the sender this much credit, and asks for an answer.
+    Pause { link: usize, credit: u32 },
+    /// The sender of a link gives that answer.
+    Answer { link: usize },
     /// The sender of a link sends a flow.
     Tell { link: usize, echo: bool },
     /// A side allows this many transfer frames in the session of a link.
@@ -88,6 +92,8 @@ pub(super) struct Scope {
     pub(super) fills: bool,
     /// Whether deliveries are AMQP 1.0 messages, some with the mark, on links of all modes.
     pub(super) messages: bool,
+    /// Whether receivers pause and drain often, and senders answer an `echo` late.
+    pub(super) pauses: bool,
 }
 
 impl Scope {
@@ -99,6 +105,15 @@ impl Scope {
         aborts: true,
         fills: false,
         messages: false,
+        pauses: false,
+    };
+    pub(super) const PAUSES: Self = Self {
+        pauses: true,
+        ..Self::USUAL
+    };
+    pub(super) const MESSAGES_AND_PAUSES: Self = Self {
+        pauses: true,
+        ..Self::MESSAGES
     };
     pub(super) const WITH_DETACHES: Self = Self {
         detaches: true,
@@ -218,6 +233,12 @@ impl Op {
         let link = draw.below(MAX_LINKS);
         // The frequencies are of 256.
         match kind {
+            185..195 if scope.pauses => Self::Drain { link },
+            246..254 if scope.pauses => Self::Pause {
+                link,
+                credit: [0, 0, 1, 3][draw.below(4)],
+            },
+            254.. if scope.pauses => Self::Answer { link },
             0..75 => Self::Carry {
                 side: draw.side(),
                 octets: match draw.below(3) {
@@ -279,7 +300,8 @@ fn peer(scope: Scope, mut draw: Draw<'_>) -> PeerTerms {
         empty_tags: draw.below(2) == 1 && scope.messages,
         insists_on_unsettled: draw.below(2) == 1 && scope.messages,
         says_unsettled: draw.below(2) == 1 && scope.messages,
-        credit_may_shrink: scope.messages,
+        credit_may_shrink: scope.messages || scope.pauses,
+        answers_late: scope.pauses,
     }
 }
 

@@ -145,6 +145,14 @@ impl Play {
                 let (peer, session, at) = self.receiver(link)?;
                 peer.ask_to_drain(session, at);
             }
+            Op::Pause { link, credit } => {
+                let (peer, session, at) = self.receiver(link)?;
+                peer.pause(session, at, credit);
+            }
+            Op::Answer { link } => {
+                let (peer, session, at) = self.sender(link)?;
+                peer.answer_echo(session, at);
+            }
             Op::Tell { link, echo } => {
                 let (peer, session, at) = self.sender(link)?;
                 peer.send_link_flow(session, at, echo);
@@ -211,6 +219,37 @@ impl Play {
         self.complete();
         for link in 0..self.links.len() {
             self.assert_sent(link);
+        }
+    }
+
+    /// Lets all senders answer, and checks that no receiver still waits for an echo, or for the end of a drain.
+    pub(super) fn assert_answered(&mut self) {
+        self.conversation.run();
+        for link in 0..self.current.len() {
+            self.play(&Op::Answer { link });
+        }
+        self.conversation.run();
+        // A flow may be behind a frame that waits for the rest of its message.
+        if SIDES
+            .iter()
+            .any(|it| self.conversation.gate.undecided(*it) > 0)
+        {
+            return;
+        }
+
+        for link in 0..self.current.len() {
+            let Some((peer, session, at)) = self.sender(link) else {
+                continue;
+            };
+            let sender = &peer.sessions[session].links[at];
+            let is_idle = sender.queue.is_empty() && sender.open.is_none();
+            let Some((peer, session, at)) = self.receiver(link) else {
+                continue;
+            };
+            let receiver = &peer.sessions[session].links[at];
+            let (name, is_draining) = (&receiver.name, receiver.drain && receiver.credit() > 0);
+            assert!(!receiver.awaits_echo, "{name}: an echo has no answer");
+            assert!(!(is_draining && is_idle), "{name}: a drain has no end");
         }
     }
 

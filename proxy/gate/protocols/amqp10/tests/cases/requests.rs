@@ -1,0 +1,131 @@
+//! A receiver's `drain`, `echo` and properties survive the flows that sizegate writes in its name.
+
+use parsers::internal::{flow_properties, write_flow};
+
+use super::*;
+use crate::contract::ShutdownCommand;
+
+/// The client has received this many deliveries, and allows this many more.
+fn asks(deliveries: u32, link_credit: u32) -> Flow {
+    credit(IN, deliveries, link_credit, window(deliveries, 100, 0))
+}
+
+/// The broker has sent this many deliveries, and has this much credit.
+fn reports(deliveries: u32, link_credit: u32) -> Flow {
+    let window = window(0, 100, deliveries);
+    credit(IN_AT_BROKER, deliveries, link_credit, window)
+}
+
+fn draining(flow: Flow) -> Flow {
+    Flow {
+        drain: true,
+        ..flow
+    }
+}
+
+fn echoing(flow: Flow) -> Flow {
+    Flow { echo: true, ..flow }
+}
+
+fn delivery(id: u32, size: usize) -> Vec<u8> {
+    brings(on(IN_AT_BROKER, first(id)), &data(size))
+}
+
+/// The link flows that a side has received since the last call.
+fn link_flows(raw: &mut Raw, side: Side) -> Vec<Flow> {
+    let received = raw.received(side);
+    let flows = units(&received).into_iter();
+    let flows = flows.filter_map(|unit| frame(unit).flow().ok());
+    flows.filter(|flow| flow.handle.is_some()).collect()
+}
+
+#[test]
+fn a_drain_ends_once_and_after_the_message_behind_a_refused_one() {
+    let mut raw = Raw::start(Start::USUAL);
+    raw.passes(Side::Client, &flow(CLIENT, draining(asks(0, 1))));
+    raw.is_kept(Side::Broker, &delivery(0, 101));
+    assert_eq!(link_flows(&mut raw, Side::Broker), [draining(asks(1, 1))]);
+
+    let early_end = Flow {
+        available: Some(1),
+        ..draining(reports(1, 0))
+    };
+    raw.sends(Side::Broker, &flow(BROKER, early_end));
+    let goes_on = Flow {
+        available: Some(1),
+        ..reports(0, 1)
+    };
+    assert_eq!(link_flows(&mut raw, Side::Client), [goes_on]);
+
+    raw.sends(Side::Broker, &delivery(1, 20));
+    raw.sends(Side::Broker, &flow(BROKER, draining(reports(2, 0))));
+    assert_eq!(
+        link_flows(&mut raw, Side::Client),
+        [draining(reports(1, 0))]
+    );
+}
+
+#[test]
+fn the_end_of_a_drain_passes_after_the_receiver_has_granted_new_credit() {
+    let mut raw = Raw::start(Start::USUAL);
+    raw.is_kept(Side::Broker, &delivery(0, 101));
+    raw.sends(Side::Client, &flow(CLIENT, draining(asks(0, 0))));
+    raw.sends(Side::Client, &flow(CLIENT, asks(0, 5)));
+
+    raw.sends(Side::Broker, &flow(BROKER, draining(reports(1, 0))));
+    assert_eq!(
+        link_flows(&mut raw, Side::Client),
+        [draining(reports(0, 0))]
+    );
+}
+
+#[test]
+fn a_refusal_does_not_replace_a_pause() {
+    let mut raw = Raw::start(Start::USUAL);
+    raw.passes(Side::Client, &flow(CLIENT, echoing(asks(0, 0))));
+    raw.is_kept(Side::Broker, &delivery(0, 101));
+    assert_eq!(link_flows(&mut raw, Side::Broker), []);
+}
+
+#[test]
+fn a_renewal_repeats_an_echo_until_it_is_answered() {
+    let mut raw = Raw::start(Start::USUAL);
+    raw.passes(Side::Client, &flow(CLIENT, echoing(asks(0, 5))));
+    raw.is_kept(Side::Broker, &delivery(0, 101));
+    assert_eq!(link_flows(&mut raw, Side::Broker), [echoing(asks(1, 5))]);
+
+    raw.sends(Side::Broker, &flow(BROKER, reports(1, 4)));
+    assert_eq!(link_flows(&mut raw, Side::Client), [reports(0, 5)]);
+    raw.is_kept(Side::Broker, &delivery(1, 101));
+    assert_eq!(link_flows(&mut raw, Side::Broker), [asks(2, 5)]);
+}
+
+fn with_properties_of(channel: Channel, flow: Flow, value: &str) -> Vec<u8> {
+    let map = compound(0xc1, &[b"\xa3\x01k", &text(value)]);
+    written(|out| write_flow(out, channel, &flow, Some(&map)))
+}
+
+#[test]
+fn a_renewal_repeats_the_properties_of_the_receiver() {
+    let mut raw = Raw::start(Start::USUAL);
+    raw.passes(Side::Client, &with_properties_of(CLIENT, asks(0, 5), "v"));
+    raw.is_kept(Side::Broker, &delivery(0, 101));
+
+    let renewal = with_properties_of(CLIENT, asks(1, 5), "v");
+    assert_eq!(units(&raw.received(Side::Broker)).pop(), Some(&renewal[..]));
+}
+
+#[test]
+fn a_flow_without_its_link_has_no_properties() {
+    let mut raw = Raw::start(Start::USUAL);
+    raw.gate.gate.shut_down(ShutdownCommand::WithholdJobs);
+    raw.gate.run_steps();
+    raw.received(Side::Broker);
+
+    let wider = credit(IN, 0, 5, window(0, 200, 0));
+    raw.sends(Side::Client, &with_properties_of(CLIENT, wider, "v"));
+
+    let received = raw.received(Side::Broker);
+    assert_eq!(frame(&received).flow(), Ok(window(0, 200, 0)));
+    assert_eq!(flow_properties(&frame(&received)), None);
+}
