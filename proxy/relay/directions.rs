@@ -163,15 +163,33 @@ impl<S: Socket> Directions<S> {
         }
     }
 
-    /// Prepares both for the sleep of the task. Returns whether one of them waits for a batch of refused bytes.
+    /// Prepares both for the sleep of the task.
     #[inline]
-    pub(super) fn end_turn(&mut self, gate: &mut dyn RelayGate) -> bool {
-        let mut awaits_batch = false;
+    pub(super) fn end_turn(&mut self) {
+        for from in SIDES {
+            self.of(from).end_turn();
+        }
+    }
+
+    /// See [`Forwarder::gather`]. Returns the earlier time of the two.
+    #[inline]
+    pub(super) fn gather(
+        &mut self,
+        gate: &mut dyn RelayGate,
+        may_wait: impl Fn() -> bool,
+        now: Instant,
+    ) -> Option<Instant> {
+        let mut earliest = None;
         for from in SIDES {
             let (forwarder, sockets) = self.split(from);
-            awaits_batch |= forwarder.end_turn(sockets.sender.as_deref(), gate);
+            if let Some(sender) = sockets.sender
+                && forwarder.may_gather(sender)
+                && let Some(until) = forwarder.gather(sender, gate, may_wait(), now)
+            {
+                earliest = Some(until.min(earliest.unwrap_or(until)));
+            }
         }
-        awaits_batch
+        earliest
     }
 
     /// Records whether the client has sent a message in this turn so far.
@@ -201,16 +219,6 @@ impl<S: Socket> Directions<S> {
     pub(super) fn review_claim(&mut self, memory: &Memory, now: Instant) -> Option<Instant> {
         let client = self.sockets.client.as_mut()?;
         self.forwarders.client.review_claim(client, memory, now)
-    }
-
-    /// Stops waiting for batches of refused bytes; see [`Source::end_batch`].
-    pub(super) fn end_batches(&mut self) {
-        for from in SIDES {
-            let (forwarder, sockets) = self.split(from);
-            if let Some(sender) = sockets.sender {
-                forwarder.source().end_batch(sender);
-            }
-        }
     }
 
     /// Whether a direction is held up, or has borrowed memory.

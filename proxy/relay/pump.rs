@@ -9,7 +9,6 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::task::{Context, Poll};
-use std::time::Duration;
 
 use gate::internal::{Recorder, RelayEvent, RelayGate};
 use gate::policy::Mode;
@@ -28,7 +27,7 @@ use super::timers::{Deadline, Timers};
 use super::watch::{ClientState, Watch};
 use super::{BrokerConnection, Counted, Relay};
 use crate::lifecycle::{Notices, ShutdownStage};
-use crate::memory::Rest;
+use crate::memory::{Pressure, Rest};
 use crate::telemetry::{Incident, Milestone, QuotaEvent};
 use crate::transport::{self, Socket, SocketOption};
 use crate::upstream::OwnConnectionEntry;
@@ -296,7 +295,7 @@ impl<S: Socket> Pump<S> {
         if let Err(fault) = self.move_bytes(cx, meter) {
             return Poll::Ready(PumpEvent::TlsRefused(fault));
         }
-        let awaits_batch = self.directions.end_turn(&mut *self.gate);
+        self.directions.end_turn();
         if self.closing.is_over() {
             return Poll::Pending;
         }
@@ -316,9 +315,7 @@ impl<S: Socket> Pump<S> {
         if let Some(expiry) = self.directions.review_claim(self.shared.memory(), now) {
             self.timers.set_at_latest(Deadline::Rest, expiry);
         }
-        if awaits_batch {
-            self.timers.set_at_latest(Deadline::Batch, now + BATCH_WAIT);
-        }
+        self.gather(now);
 
         if self.closing.needs_looks() {
             self.linger(cx, meter, now);
@@ -329,6 +326,18 @@ impl<S: Socket> Pump<S> {
         self.check_takeover(cx, now);
         self.check_timers(cx, now);
         Poll::Pending
+    }
+
+    /// Lets the rest of a frame gather in its socket, unless somebody waits for those bytes or for their memory.
+    #[inline]
+    fn gather(&mut self, now: Instant) {
+        let may_wait = || {
+            self.closing.has_not_begun()
+                && !self.takeover.as_ref().is_some_and(Takeover::is_awaited)
+                && self.shared.memory().pressure() == Pressure::None
+        };
+        let until = self.directions.gather(&mut *self.gate, may_wait, now);
+        self.timers.set(Deadline::Gathering, until);
     }
 
     /// Handles new limits, or the next stage of the shutdown.
@@ -587,9 +596,12 @@ impl<S: Socket> Pump<S> {
             Deadline::Watch => self.look(now),
             Deadline::Gate => self.gate.tick(now.into_std()),
             // The next turn tries again.
-            Deadline::Quota | Deadline::Rest | Deadline::End | Deadline::Trace => {}
+            Deadline::Quota
+            | Deadline::Gathering
+            | Deadline::Rest
+            | Deadline::End
+            | Deadline::Trace => {}
             Deadline::DrainReached => self.shutdown.set_due(),
-            Deadline::Batch => self.directions.end_batches(),
         }
 
         // The timer may have caused output, and the next timer is not being waited for yet.
@@ -722,5 +734,3 @@ impl<S: Socket> Pump<S> {
 }
 
 const BROKER_RESET: ClosingEvent = ClosingEvent::PeerDisconnected(Side::Broker, Reason::Reset);
-/// The longest wait for a batch of refused bytes. A sender may slow down, or give up its message.
-const BATCH_WAIT: Duration = Duration::from_millis(10);

@@ -98,9 +98,15 @@ impl Takeover {
         if parts.directions.of(Side::Client).carried() > 0 || self.last_forwarded.is_none() {
             self.last_forwarded = Some(now);
         }
-        if self.registration.is_awaited() {
+        if self.is_awaited() {
             self.answer_logins(cx, parts, now);
         }
+    }
+
+    /// Whether a login waits for this connection.
+    #[inline]
+    pub(super) fn is_awaited(&self) -> bool {
+        self.registration.is_awaited()
     }
 
     #[inline]

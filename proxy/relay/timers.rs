@@ -18,8 +18,8 @@ pub(super) enum Deadline {
     Gate,
     /// A delayed message may pass, or a held client asks for a place again.
     Quota,
-    /// The wait for a batch of refused bytes ends.
-    Batch,
+    /// The wait for the rest of a frame ends.
+    Gathering,
     /// The connection has rested because memory is short, and tries to read again. Or its claim to a permit needs a turn.
     Rest,
     /// The sockets are looked at, because they would not wake the task.
@@ -115,7 +115,7 @@ const ALL: [Deadline; 9] = [
     Deadline::DrainReached,
     Deadline::Gate,
     Deadline::Quota,
-    Deadline::Batch,
+    Deadline::Gathering,
     Deadline::Rest,
     Deadline::Watch,
     Deadline::End,

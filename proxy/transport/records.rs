@@ -36,6 +36,15 @@ impl Records {
         self.run as usize + self.unfinished()
     }
 
+    /// The bytes of the current record's body that have been read, and those that it lacks.
+    pub(crate) fn current(&self) -> (u64, u64) {
+        let [.., high, low] = self.header;
+        match self.body_left {
+            0 => (0, 0),
+            left => ((u16::from_be_bytes([high, low]) - left).into(), left.into()),
+        }
+    }
+
     /// The length of the records that begin in these bytes, if the first byte begins one.
     pub(crate) fn extent(bytes: &[u8]) -> usize {
         let mut records = Self::default();

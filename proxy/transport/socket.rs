@@ -91,6 +91,10 @@ pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin {
         None
     }
 
+    /// Whether [`SocketOption::WakeAfter`] is reliable: the socket wakes its task also for a full buffer, and for a
+    /// lowered mark.
+    fn wakes_at_mark(&self) -> bool;
+
     /// The received bytes that wait in the socket.
     fn unread(&self) -> u64;
 

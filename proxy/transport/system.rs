@@ -105,6 +105,28 @@ mod calls {
         })
     }
 
+    /// Before 4.18, Linux neither acknowledges nor wakes in time while a mark is set. gVisor only stores the mark.
+    pub(crate) fn wakes_at_mark() -> bool {
+        static WAKES: LazyLock<bool> = LazyLock::new(|| {
+            let system = rustix::system::uname();
+            !is_gvisor() && version_of(&system.release().to_string_lossy()) >= Some((4, 18))
+        });
+        *WAKES
+    }
+
+    /// The first two numbers of a release such as `4.18.0-553.el8`.
+    fn version_of(release: &str) -> Option<(u32, u32)> {
+        let mut numbers = release.split(|it: char| !it.is_ascii_digit());
+        Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))
+    }
+
+    #[test]
+    fn releases_are_compared_by_their_numbers() {
+        let releases = ["4.9.337", "4.18.0-553.el8", "6.1-rc1", "unknown"];
+        let versions = [Some((4, 9)), Some((4, 18)), Some((6, 1)), None];
+        assert_eq!(releases.map(version_of), versions);
+    }
+
     pub(crate) fn wake_after(socket: &TcpStream, bytes: usize) -> io::Result<()> {
         Ok(setsockopt(socket, ReceiveLowMark, &bytes)?)
     }
@@ -270,6 +292,10 @@ mod calls {
 
     pub(crate) const IS_LINUX: bool = false;
     pub(crate) const PEER_CLOSED: PollFlags = PollFlags::HUP;
+
+    pub(crate) fn wakes_at_mark() -> bool {
+        false
+    }
 
     pub(crate) fn is_gvisor() -> bool {
         false

@@ -138,6 +138,10 @@ impl Socket for SocketStream {
         system::busy_time(self.socket())
     }
 
+    fn wakes_at_mark(&self) -> bool {
+        system::wakes_at_mark()
+    }
+
     fn unread(&self) -> u64 {
         rustix::io::ioctl_fionread(self.socket()).unwrap_or(0)
     }

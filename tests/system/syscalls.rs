@@ -120,6 +120,45 @@ fn the_kernel_also_discards_frames_that_arrive_one_by_one() {
     assert!(discarded > 2_900_000, "{discarded} bytes");
 }
 
+/// Each upload arrives in 70 segments, and sizegate falls asleep after each.
+#[test]
+fn a_paced_upload_is_read_a_few_times_whether_it_is_forwarded_or_refused() {
+    let clock = compile_library("steady_clock");
+    let preload = format!("--env=LD_PRELOAD={}", clock.display());
+    let words = ["-C", "-yy", "--trace=recvfrom,splice", &preload];
+
+    for (protocol, limit) in PROTOCOLS
+        .into_iter()
+        .flat_map(|it| [(it, "2Mi"), (it, "1000")])
+    {
+        let mut listener = String::new();
+        let rule = format!("--limit=peer:127.0.0.1={limit}");
+        let calls = trace_with_flags(&words, &[&rule], |conversation| {
+            listener = format!("<TCP:[{}->", conversation.sidecar.listen());
+            let (mut client, _broker) = greeted(conversation, protocol);
+            let (mut other, mut its_broker) = conversation.client(Version::V5, "other");
+            for segment in large(protocol, 0, 100_000).chunks(1_448) {
+                client.send(segment);
+                // The same thread forwards this, after all that the segment has woken.
+                its_broker.send(PINGRESP);
+                other.expect(PINGRESP, "the sign that sizegate has run");
+            }
+        });
+
+        let reads = calls.lines().filter(|line| {
+            let first_argument = line.split(", ").next().unwrap();
+            first_argument.contains(&listener)
+        });
+        let reads = reads.count();
+        assert!(
+            (4..45).contains(&reads),
+            "{protocol}, {limit}: {reads} reads"
+        );
+    }
+}
+
+const PINGRESP: [u8; 2] = [0xD0, 0];
+
 #[test]
 fn payloads_are_copied_when_the_quota_of_pipes_is_used_up() {
     let script = concat!(

@@ -22,6 +22,7 @@
 
 mod claim;
 mod core;
+pub(super) mod gather;
 mod pacer;
 mod read_ahead;
 mod round;
@@ -37,6 +38,7 @@ use tokio::task::coop::has_budget_remaining;
 use tokio::time::Instant;
 
 use self::core::{Core, Ruling, Run};
+use self::gather::Coming;
 pub(super) use self::pacer::{Consequence, Pacer};
 pub(super) use self::round::{Round, Sockets};
 use self::sink::Sink;
@@ -434,9 +436,9 @@ impl<S: Socket> Forwarder<S> {
         self.sink.shut(cx, receiver)
     }
 
-    /// Prepares for the sleep of the task. Returns whether only a batch of refused bytes wakes it.
+    /// Prepares for the sleep of the task.
     #[inline]
-    pub(super) fn end_turn(&mut self, sender: Option<&S>, gate: &mut dyn RelayGate) -> bool {
+    pub(super) fn end_turn(&mut self) {
         self.source.shrink();
         self.sink.shrink();
         let is_idle = self.core.run() == Run::Undecided && self.awaits == Awaited::Input;
@@ -447,12 +449,52 @@ impl<S: Socket> Forwarder<S> {
         {
             pacer.caught_up();
         }
-        let from = self.core.from();
-        let refused_bytes = || {
-            let in_this_frame = gate.drop_unseen(from, 0);
-            in_this_frame.saturating_add(gate.refused_ahead(from))
+    }
+
+    /// Whether [`Forwarder::gather`] may have anything to do. After whole messages, it has not.
+    #[inline]
+    pub(super) fn may_gather(&self, sender: &mut S) -> bool {
+        !self.is_caught_up
+            || self.source.drops()
+            || self.source.gathers_until().is_some()
+            || sender.records().is_some_and(|it| it.unfinished() > 0)
+    }
+
+    /// Lets the rest of a frame gather in the sender's socket, if the connection `may_wait`. Returns when this needs
+    /// another call.
+    pub(super) fn gather(
+        &mut self,
+        sender: &mut S,
+        gate: &mut dyn RelayGate,
+        may_wait: bool,
+        now: Instant,
+    ) -> Option<Instant> {
+        let coming = match self.awaits {
+            _ if !may_wait => Coming::Unknown,
+            // At the end of a time slice, a socket is pending although it has input.
+            Awaited::Input if has_budget_remaining() => self.coming(sender, gate),
+            Awaited::Input | Awaited::Sink => Coming::Irrelevant,
+            Awaited::Gate | Awaited::Rate | Awaited::RateAndMemory => Coming::Unknown,
         };
-        sender.is_some_and(|sender| self.source.await_batch(sender, refused_bytes))
+        self.source.gather(sender, coming, now);
+        self.source.gathers_until()
+    }
+
+    /// What it expects of the sender, when it has used all input.
+    fn coming(&self, sender: &mut S, gate: &mut dyn RelayGate) -> Coming {
+        let from = self.core.from();
+        let in_refused_frame = gate.drop_unseen(from, 0);
+        let refused = || in_refused_frame.saturating_add(gate.refused_ahead(from));
+        if self.source.is_flooded(sender, refused) {
+            return Coming::Flood;
+        }
+
+        match self.core.run() {
+            // A broker is near, and a delivery should begin its slower way at once.
+            _ if from == Side::Broker || self.source.has_input() => Coming::Unknown,
+            Run::Forward(left) | Run::Withhold(left) => self.source.coming(sender, left),
+            Run::Undecided => self.source.coming(sender, in_refused_frame),
+        }
     }
 
     /// Keeps or returns the permit of a TLS client before the task sleeps. Returns when the claim needs another turn.

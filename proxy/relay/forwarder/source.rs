@@ -20,13 +20,14 @@ use tokio::task::coop;
 use tokio::time::Instant;
 
 use super::claim::Claim;
+use super::gather::{Coming, FLOOD_MARK, Gathering};
 use super::read_ahead::{AheadFindings, ReadAhead};
 use super::sink::Sink;
 use super::sizing::Sizing;
 use crate::memory::{Budget, BufferSizes, Memory, Permits, Pressure, ReceiverKind, TurnMemory};
 use crate::relay::buffers::{Buffer, LARGE};
 use crate::relay::handshake::HandshakeMemory;
-use crate::transport::{self, Records, Socket, SocketOption};
+use crate::transport::{self, Records, Socket};
 use crate::upstream::FIRST_BYTES;
 
 /// The input of one direction.
@@ -41,6 +42,7 @@ pub(in crate::relay) struct Source {
     /// Limits the buffer until the broker has accepted the client.
     handshake: Option<Box<HandshakeMemory>>,
     read_mode: ReadMode,
+    gathering: Gathering,
     /// Whether the socket was empty at the last [`Source::poll_receive`], and will wake the task for its next bytes.
     expects_wake_up: bool,
     /// All bytes that were taken from the socket.
@@ -70,8 +72,6 @@ struct ReadMode {
     must_copy: bool,
     /// Whether large frames were dropped. The next read then takes little more than a head.
     drops: bool,
-    /// Whether the socket wakes the task only for [`DROPPED_BATCH`] bytes.
-    awaits_batch: bool,
 }
 
 impl ReadMode {
@@ -564,29 +564,41 @@ impl Source {
         findings
     }
 
-    /// Lets a fast sender's refused bytes collect in the socket, if at least a batch of them is still to come.
-    /// Waking for each segment costs more than discarding it. Returns whether they collect.
-    #[inline]
-    pub(super) fn await_batch(
-        &mut self,
-        socket: &impl Socket,
-        refused: impl FnOnce() -> u64,
-    ) -> bool {
-        let is_due = self.read_mode.drops
+    /// Whether a fast sender has so many refused bytes to send that they may fill the socket before they are discarded.
+    pub(super) fn is_flooded(&self, socket: &impl Socket, refused: impl FnOnce() -> u64) -> bool {
+        self.read_mode.drops
             && socket.is_plain()
-            && self.sizes.batch() >= DROPPED_BATCH / 2
-            && refused() >= (DROPPED_BATCH + self.buffer.len()) as u64;
-        if is_due != std::mem::replace(&mut self.read_mode.awaits_batch, is_due) {
-            let bytes = if is_due { DROPPED_BATCH } else { 1 };
-            socket.set(SocketOption::WakeAfter(bytes));
-        }
-        is_due
+            && self.sizes.batch() >= FLOOD_MARK / 2
+            && refused() >= (FLOOD_MARK + self.buffer.len()) as u64
     }
 
-    /// Lets any byte wake the task again, because the sender has slowed down.
-    pub(in crate::relay) fn end_batch(&mut self, socket: &impl Socket) {
-        self.read_mode.drops = false;
-        self.await_batch(socket, || 0);
+    /// What the socket has to receive before `left` more bytes of the stream, or any, can be read.
+    pub(super) fn coming(&self, socket: &mut impl Socket, left: u64) -> Coming {
+        if self.handshake.is_some() || self.awaits_permit() || !socket.wakes_at_mark() {
+            return Coming::Unknown;
+        }
+        // TLS and WebSocket only add bytes, and a part of a record cannot be decrypted.
+        let (held, lacking) = socket.records().map_or((0, 0), |it| it.current());
+        Coming::Rest(left.saturating_sub(held).max(lacking))
+    }
+
+    /// See [`Gathering::follow`].
+    pub(super) fn gather(&mut self, socket: &mut impl Socket, coming: Coming, now: Instant) {
+        let (held, _) = socket.records().map_or((0, 0), |it| it.current());
+        self.gathering
+            .follow(socket, self.received + held, coming, now);
+    }
+
+    /// See [`Gathering::until`].
+    #[inline]
+    pub(super) fn gathers_until(&self) -> Option<Instant> {
+        self.gathering.until()
+    }
+
+    /// Whether large frames were dropped last.
+    #[inline]
+    pub(super) fn drops(&self) -> bool {
+        self.read_mode.drops
     }
 
     /// Frees unused memory before the task sleeps.
@@ -653,4 +665,3 @@ const PEEKS: u8 = 4;
 const HEAD_LEN: usize = 512;
 /// Fewer bytes are cheaper to read together with the next head.
 const MIN_DISCARDED: u64 = 24 << 10;
-const DROPPED_BATCH: usize = 1 << 20;

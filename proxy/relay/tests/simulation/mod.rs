@@ -14,6 +14,7 @@ mod dice;
 mod director;
 mod fates;
 mod figures;
+mod gathering;
 mod laws;
 mod line;
 mod network;

@@ -193,7 +193,7 @@ impl Played<'_> {
         }
     }
 
-    /// While refused bytes collect in a socket, a sender that has slowed down would not be read.
+    /// While bytes gather in a socket, a sender that has slowed down would not be read.
     fn check_batches(&self) {
         for socket in &self.sockets {
             let (low_mark, since) = socket.with(|it| (it.low_mark, it.last_read.max(it.batched)));
@@ -244,4 +244,4 @@ const RETRY: Duration = Duration::from_millis(52);
 const AFTERMATH: Duration = Duration::from_secs(5);
 const LONGEST_SCENE: Duration = Duration::from_secs(200);
 /// Twice the time that the relay allows itself.
-const MAX_BATCH_WAIT: Duration = Duration::from_millis(20);
+const MAX_BATCH_WAIT: Duration = Duration::from_millis(40);

@@ -176,6 +176,10 @@ impl Socket for TestStream {
         self.socket.as_ref().map(SimSocket::room_at_the_peer)
     }
 
+    fn wakes_at_mark(&self) -> bool {
+        self.socket.is_some()
+    }
+
     fn unread(&self) -> u64 {
         let socket = self.socket.as_ref();
         socket.map_or(0, |socket| socket.with(|it| it.unread.len() as u64))

@@ -1,0 +1,106 @@
+//! When the rest of a frame gathers in its socket, and which senders are read at once.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, advance};
+
+use super::network::SimSocket;
+use super::stream::TestStream;
+use crate::relay::forwarder::gather::{Coming, Gathering};
+
+/// A direction within a long frame, and its socket.
+struct Upload {
+    gathering: Gathering,
+    socket: SimSocket,
+    stream: TestStream,
+    position: u64,
+}
+
+impl Upload {
+    fn new() -> Self {
+        let [socket, _] = SimSocket::pair([1 << 16; 2]);
+        let stream = TestStream::over(Box::new(tokio::io::empty()), socket.clone(), None);
+        Self {
+            gathering: Gathering::default(),
+            socket,
+            stream,
+            position: 0,
+        }
+    }
+
+    /// The mark with which the task sleeps.
+    fn sleep(&mut self, coming: Coming) -> usize {
+        self.gathering
+            .follow(&self.stream, self.position, coming, Instant::now());
+        self.socket.with(|it| it.low_mark)
+    }
+
+    /// Plays a whole wait, whose last bytes arrive this many milliseconds before its end, and reads them. Returns
+    /// whether there was a wait.
+    async fn waits_for(&mut self, bytes: usize, silence: u64) -> bool {
+        let has_waited = self.sleep(LONG) > 1;
+        advance(Duration::from_millis(20 - silence)).await;
+        self.socket.with(|it| {
+            it.unread.resize(bytes, 0);
+            it.last_arrival = Some(Instant::now());
+        });
+        advance(Duration::from_millis(silence)).await;
+        assert_eq!(self.sleep(LONG), 1, "the wait is over");
+
+        self.position += bytes as u64;
+        has_waited
+    }
+}
+
+const LONG: Coming = Coming::Rest(10_000_000);
+
+#[tokio::test(start_paused = true)]
+async fn the_mark_never_exceeds_the_rest_of_the_frame() {
+    let mut upload = Upload::new();
+    for (coming, mark) in [
+        (Coming::Rest(2_999), 1),
+        (Coming::Rest(100_000), 32 << 10),
+        (Coming::Irrelevant, 32 << 10),
+        (Coming::Rest(3_000), 3_000),
+        (Coming::Unknown, 1),
+        (Coming::Irrelevant, 1),
+        (Coming::Flood, 1 << 20),
+        (Coming::Rest(100), 1),
+    ] {
+        assert_eq!(upload.sleep(coming), mark, "{coming:?}");
+        assert_eq!(upload.gathering.until().is_some(), mark > 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_sender_that_has_stopped_costs_one_wait() {
+    let mut upload = Upload::new();
+    assert!(upload.waits_for(0, 0).await);
+    assert!(!upload.waits_for(1_000, 0).await);
+    assert!(upload.waits_for(0, 0).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_device_that_awaits_each_acknowledgement_is_read_at_once_after_two_waits() {
+    for (bytes, silence) in [(512, 19), (512, 1), (4_000, 2), (7_300, 14), (30_000, 5)] {
+        let mut upload = Upload::new();
+        let mut waits = 0;
+        while upload.position < 1 << 20 {
+            waits += u32::from(upload.waits_for(bytes, silence).await);
+        }
+        assert_eq!(waits, 2, "{bytes} bytes, and {silence} ms of silence");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_steady_link_and_a_growing_window_keep_gathering() {
+    let steady = [(7_500, 4); 4];
+    let growing = [(3_000, 18), (14_000, 15), (28_000, 9), (30_000, 0)];
+    let with_losses = [(1_400, 19), (12_000, 1), (1_400, 19), (12_000, 1)];
+    for waits in [steady, growing, with_losses] {
+        let mut upload = Upload::new();
+        for (bytes, silence) in waits {
+            assert!(upload.waits_for(bytes, silence).await, "{waits:?}");
+        }
+    }
+}
