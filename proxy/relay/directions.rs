@@ -27,7 +27,8 @@ pub(super) struct Directions<S: Socket> {
     /// The broker has none until the gate forwards the client's first bytes. After a reset, neither has one.
     sockets: PerSide<Option<S>>,
     forwarders: PerSide<Forwarder<S>>,
-    has_published: bool,
+    /// The deliveries since the client last sent a message, as far as they fit; none before its first one.
+    since_published: Option<u8>,
 }
 
 impl<S: Socket> Directions<S> {
@@ -41,7 +42,7 @@ impl<S: Socket> Directions<S> {
                 client: Forwarder::new(Side::Client, sources.client),
                 broker: Forwarder::new(Side::Broker, sources.broker),
             },
-            has_published: false,
+            since_published: None,
         }
     }
 
@@ -144,7 +145,13 @@ impl<S: Socket> Directions<S> {
 
     /// Whether the client has ever sent a message.
     pub(super) fn has_published(&self) -> bool {
-        self.has_published
+        self.since_published.is_some()
+    }
+
+    /// Whether the client has sent a message during its last job or the one before. A greeting long ago does not count.
+    pub(super) fn sends_results(&self) -> bool {
+        self.since_published
+            .is_some_and(|deliveries| deliveries <= 1)
     }
 
     /// The bytes in the broker's socket that a close would put at risk. The kernel would keep sending them, but the
@@ -196,12 +203,20 @@ impl<S: Socket> Directions<S> {
     #[inline]
     pub(super) fn record_publishing(&mut self, meter: &Meter) {
         let [[allowed, _denied, would_deny], _] = meter.messages;
-        self.has_published |= allowed > 0 || would_deny > 0;
+        if allowed > 0 || would_deny > 0 {
+            self.since_published = Some(0);
+        }
     }
 
-    /// Lets the buffers follow the sizes of the messages that this turn has finished.
+    /// Counts the messages that this turn has finished, and lets the buffers follow their sizes.
     #[inline]
     pub(super) fn record_messages(&mut self, meter: &Meter) {
+        if let [[0, _, 0], [delivered, ..]] = meter.messages
+            && let Some(count) = &mut self.since_published
+        {
+            *count = count.saturating_add(delivered.try_into().unwrap_or(u8::MAX));
+        }
+
         let counts = meter.sizes.iter().zip(&meter.messages);
         for (from, (sizes, verdicts)) in SIDES.into_iter().zip(counts) {
             // A message over its limit is counted at its head, so no receiver has taken it.

@@ -37,6 +37,7 @@ pub(super) struct Takeover {
     client: LoginKey,
     /// When the client's bytes were last forwarded or answered; none before the first turn with a broker.
     last_forwarded: Option<Instant>,
+    has_released_backlog: bool,
 }
 
 impl Takeover {
@@ -80,6 +81,7 @@ impl Takeover {
             registration,
             client,
             last_forwarded: None,
+            has_released_backlog: false,
         })
     }
 
@@ -117,7 +119,7 @@ impl Takeover {
     /// Gives way to the waiting logins, or looks again soon.
     #[cold]
     fn answer_logins<S: Socket>(
-        &self,
+        &mut self,
         cx: &mut Context<'_>,
         parts: &mut ConnectionParts<'_, S>,
         now: Instant,
@@ -134,6 +136,7 @@ impl Takeover {
             && let Some(pacer) = parts.directions.pacer()
             && pacer.release_backlog()
         {
+            self.has_released_backlog = true;
             cx.waker().wake_by_ref();
         }
     }
@@ -178,7 +181,8 @@ impl Takeover {
         }
 
         // The last bytes may be in the broker's socket. A broker reads them only after it has accepted the login.
-        let read_time = match self.is_accepted() {
+        // A backlog has arrived there all at once, and takes longer.
+        let read_time = match self.is_accepted() && !self.has_released_backlog {
             true => READ_TIME,
             false => silence,
         };

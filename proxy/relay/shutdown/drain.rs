@@ -21,16 +21,13 @@ use crate::cli::DrainJobs;
 ///                           +--a worker--------------+--> AwaitsUpload --nothing in flight---+
 ///
 /// --drain-jobs wait, and jobs that cannot return because their queue ends with the connection:
-///     Idle --its timer--> Due --no job--> end <--no job-- ResultDue
-///                          | a job                         | a job    ^
-///                          v                               |          | its timer
-///                      AwaitsJobs <------------------------+          |
-///                          |   ^ a further job of a temporary queue   |
-///                          |   +--------------+                       |
-///                          +--no job left--> AwaitsResult ------------+
+///     Idle --its timer--> Due --no job--> end
+///      ^                   | a job
+///      +--no job left-- AwaitsJobs
 /// ```
 ///
-/// A consumer of a temporary queue may be between two jobs when it is `Due`, so it then goes to `AwaitsResult` too.
+/// A consumer of a temporary queue may be between two jobs of a backlog when it is `Due`. It is then `Idle` for another
+/// moment.
 ///
 /// No wait lasts beyond the drain's last end, except a worker's upload, the backlog of a delayed client, and
 /// [`Situation::overtime`].
@@ -46,10 +43,6 @@ pub(super) enum Drain {
     Due,
     /// The client finishes its jobs first.
     AwaitsJobs,
-    /// The client has no job, but may still send a result, or get its next job.
-    AwaitsResult,
-    /// That wait is over.
-    ResultDue,
     /// The worker gets no further job, but its messages are still on their way to the broker.
     AwaitsUpload,
 }
@@ -67,8 +60,10 @@ pub(super) struct Situation {
     pub(super) consumers: ConsumerStatus,
     /// Whether the client is within a message, or has sent bytes that wait for the broker.
     pub(super) is_uploading: bool,
-    /// Whether the client has ever sent a message.
-    pub(super) has_published: bool,
+    /// Whether the client has sent a message during its last jobs.
+    pub(super) sends_results: bool,
+    /// Since when it has had no job; at the earliest the start of the drain.
+    pub(super) idle_since: Option<Instant>,
 }
 
 /// What the shutdown has to do.
@@ -98,14 +93,6 @@ impl Drain {
         }
     }
 
-    /// Records that the connection's timer has fired.
-    pub(super) fn set_due(&mut self) {
-        *self = match self {
-            Self::AwaitsResult => Self::ResultDue,
-            _ => Self::Due,
-        };
-    }
-
     /// The next step, if there is one. `has_backlog` tells whether a delayed client has sent more since its last call.
     pub(super) fn next(
         &mut self,
@@ -119,13 +106,7 @@ impl Drain {
             Self::AwaitsJobs if situation.returns_jobs() => situation.try_to_end(has_backlog),
             Self::AwaitsJobs if situation.consumers.has_open_jobs => return None,
             Self::AwaitsJobs => situation.await_result(),
-            // Its queue would be deleted with a backlog, so the timer must not end it between two later jobs.
-            Self::AwaitsResult if situation.holds_temporary_job() => {
-                situation.try_to_end(has_backlog)
-            }
-            Self::AwaitsResult => return None,
-            Self::Due if situation.may_be_between_jobs() => situation.await_result(),
-            Self::WatchesForJobs | Self::AwaitsUpload | Self::Due | Self::ResultDue => {
+            Self::WatchesForJobs | Self::AwaitsUpload | Self::Due => {
                 situation.try_to_end(has_backlog)
             }
         };
@@ -140,30 +121,25 @@ impl Situation {
         self.jobs == DrainJobs::Return && self.consumers.is_worker
     }
 
-    /// Whether the client holds a job whose queue may end with the connection.
-    fn holds_temporary_job(&self) -> bool {
-        self.consumers.has_open_jobs && !self.consumers.is_worker
-    }
-
-    /// Whether the next job of such a queue may be on its way, and there is time left for it.
-    fn may_be_between_jobs(&self) -> bool {
-        let consumers = self.consumers;
-        let is_idle = consumers.has_had_jobs && !consumers.has_open_jobs;
-        is_idle && !consumers.is_worker && self.now < self.last_end
+    /// Until when the next job of a backlog may be on its way, if that backlog would be deleted with the connection.
+    ///
+    /// A consumer whose jobs come less often has no backlog. If it stayed, it would hold up the restart, and be cut
+    /// within a job at the timeout.
+    fn next_job_by(&self) -> Option<Instant> {
+        let is_temporary = self.consumers.has_had_jobs && !self.consumers.is_worker;
+        let time = (self.idle_since? + NEXT_JOB_WAIT).min(self.last_end);
+        (is_temporary && self.now < time).then_some(time)
     }
 
     fn await_result(&self) -> (Drain, DrainStep) {
         // A shareable queue may have only this consumer, whose skipped jobs would be deleted with it. So it counts only
         // for a client that publishes results, or when no time is left for another job.
-        let scope = match self.has_published || self.now >= self.last_end {
+        let scope = match self.sends_results || self.now >= self.last_end {
             true => JobScope::AlsoShareable,
             false => JobScope::Lasting,
         };
         let latest = self.last_end + self.overtime();
-        (
-            Drain::AwaitsResult,
-            DrainStep::AwaitResult { latest, scope },
-        )
+        (Drain::Idle, DrainStep::AwaitResult { latest, scope })
     }
 
     fn try_to_end(&self, has_backlog: impl FnOnce() -> bool) -> (Drain, DrainStep) {
@@ -184,6 +160,8 @@ impl Situation {
             }
         } else if self.consumers.has_open_jobs && now < last_end + overtime {
             return (Drain::AwaitsJobs, WaitUntil(last_end + overtime));
+        } else if let Some(time) = self.next_job_by() {
+            return (Drain::Idle, WaitUntil(time));
         }
 
         // The other half of `--linger` is left for the close.
@@ -241,6 +219,8 @@ const MAX_STOP: Duration = Duration::from_secs(2);
 const SILENT_STOP: Duration = Duration::from_millis(300);
 /// A backlog that has not grown for this long has arrived.
 const BACKLOG_WAIT: Duration = Duration::from_millis(300);
+/// A broker with a backlog answers an acknowledgement with the next job within this time.
+const NEXT_JOB_WAIT: Duration = Duration::from_millis(60);
 const RESULT_WAIT: Duration = Duration::from_millis(500);
 /// For Nagle's algorithm, a channel, its confirms and a queue.
 const RESULT_ROUND_TRIPS: u32 = 5;
@@ -301,17 +281,15 @@ mod tests {
             (Return, Due, 1, "temporary", AwaitsJobs, wait(25_000)),
             (Return, AwaitsJobs, 2, "temporary", AwaitsJobs, None),
             (Return, AwaitsJobs, 2, "job", Idle, stop(2_002, 30_000)),
-            (Return, AwaitsJobs, 2, "", AwaitsResult, result(25_000, Lasting)),
-            (Return, AwaitsResult, 3, "idle", AwaitsResult, None),
-            (Return, AwaitsResult, 3, "temporary", AwaitsJobs, wait(25_000)),
-            (Return, ResultDue, 502, "idle", Idle, end(30_000)),
-            (Return, Due, 1, "idle", AwaitsResult, result(25_000, Lasting)),
+            (Return, AwaitsJobs, 2, "", Idle, result(25_000, Lasting)),
+            (Return, Due, 1, "idle", Idle, wait(60)),
+            (Return, Due, 60, "idle", Idle, end(30_000)),
             (Return, Due, 25_000, "idle", Idle, end(30_000)),
             (Return, Due, 25_000, "temporary", Idle, end(30_000)),
             (Return, Due, 25_000, "temporary shared", AwaitsJobs, wait(27_500)),
-            (Return, AwaitsJobs, 24_999, "shared", AwaitsResult, result(27_500, Lasting)),
-            (Return, AwaitsJobs, 2, "shared publisher", AwaitsResult, result(27_500, AlsoShareable)),
-            (Return, AwaitsJobs, 25_000, "shared", AwaitsResult, result(27_500, AlsoShareable)),
+            (Return, AwaitsJobs, 24_999, "shared", Idle, result(27_500, Lasting)),
+            (Return, AwaitsJobs, 2, "shared publisher", Idle, result(27_500, AlsoShareable)),
+            (Return, AwaitsJobs, 25_000, "shared", Idle, result(27_500, AlsoShareable)),
             (Return, Due, 27_500, "temporary shared", Idle, end(30_000)),
             (Return, Due, 0, "temporary shared quick", Idle, end(1_000)),
             (Wait, Due, 25_000, "job shared", Idle, end(30_000)),
@@ -320,9 +298,7 @@ mod tests {
             (Wait, Due, 1, "backlog", Idle, wait(301)),
             (Wait, Due, 1, "job upload", AwaitsJobs, wait(25_000)),
             (Wait, AwaitsJobs, 2, "job", AwaitsJobs, None),
-            (Wait, AwaitsJobs, 2, "", AwaitsResult, result(25_000, Lasting)),
-            (Wait, AwaitsResult, 3, "job", AwaitsResult, None),
-            (Wait, ResultDue, 502, "job", AwaitsJobs, wait(25_000)),
+            (Wait, AwaitsJobs, 2, "", Idle, result(25_000, Lasting)),
             (Wait, Due, 1, "consumer idle", Idle, end(30_000)),
             (Wait, Due, 25_000, "job", Idle, end(30_000)),
         ];
@@ -347,7 +323,8 @@ mod tests {
                     ..ConsumerStatus::default()
                 },
                 is_uploading: facts.contains("upload"),
-                has_published: facts.contains("publisher"),
+                sends_results: facts.contains("publisher"),
+                idle_since: facts.contains("idle").then(|| at(0)),
             };
             let mut drain = before;
             let step = drain.next(&situation, || facts.contains("backlog"));

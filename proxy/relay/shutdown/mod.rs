@@ -21,6 +21,8 @@ use crate::transport::Socket;
 
 pub(super) struct Shutdown {
     drain: Drain,
+    /// See [`Situation::idle_since`].
+    idle_since: Option<Instant>,
     barrier: BarrierMember,
     enrolment: Enrolment,
 }
@@ -29,6 +31,7 @@ impl Shutdown {
     pub(super) fn new(lifecycle: &Lifecycle, connection: u64) -> Self {
         Self {
             drain: Drain::Idle,
+            idle_since: None,
             barrier: lifecycle.job_barrier().join(),
             enrolment: lifecycle.enrol(connection),
         }
@@ -54,7 +57,7 @@ impl Shutdown {
 
     /// Records that [`Deadline::DrainReached`] has passed.
     pub(super) fn set_due(&mut self) {
-        self.drain.set_due();
+        self.drain = Drain::Due;
     }
 
     /// Whether the close to the broker waits for other workers, so that `--linger` must not begin.
@@ -100,22 +103,25 @@ impl Shutdown {
     }
 
     fn next_step<S: Socket>(&mut self, parts: &mut ConnectionParts<'_, S>) -> Option<DrainStep> {
+        let (consumers, now) = (parts.gate.consumer_status(), Instant::now());
+        self.idle_since = (!consumers.has_open_jobs).then(|| self.idle_since.unwrap_or(now));
         if self.drain == Drain::Idle {
             return None;
         }
+
         let lifecycle = &parts.shared.services.lifecycle;
-        let has_published = parts.directions.has_published();
+        let sends_results = parts.directions.sends_results();
         let from_client = parts.directions.of(Side::Client);
-        let consumers = parts.gate.consumer_status();
         let situation = Situation {
             jobs: parts.shared.flags.drain_jobs,
-            now: Instant::now(),
+            now,
             last_end: lifecycle.last_end(),
             all_woken: lifecycle.all_woken(),
             linger: parts.shared.flags.linger,
             consumers,
             is_uploading: !from_client.is_quiet() || consumers.is_within_message,
-            has_published,
+            sends_results,
+            idle_since: self.idle_since,
         };
         self.drain.next(&situation, || from_client.has_backlog())
     }

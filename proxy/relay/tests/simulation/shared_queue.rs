@@ -46,29 +46,69 @@ async fn short_jobs_of_a_temporary_queue_continue_until_the_timeout() {
     }
 }
 
+/// It has no backlog to save, and would hold up the restart.
 #[tokio::test(start_paused = true)]
-async fn a_worker_that_has_published_on_a_closed_channel_gets_no_job_after_its_turn() {
-    use peers::amqp091::words::{Message, channel_open, channel_open_ok};
-    let shared = Setting::default().shared();
-    let mut line = consumer(&shared, AUTO_DELETE).await;
-    let close = method(2, (20, 40), &[&[0, 200], &short(""), &[0; 4]]);
-    line.play(&[
-        (From::Client, channel_open(2)),
-        (From::Broker, channel_open_ok(2)),
-        (
-            From::Client,
-            [Message::on(2, 0).publish_head(), close].concat(),
-        ),
-        (From::Broker, method(2, (20, 41), &[])),
-    ])
-    .await;
+async fn a_consumer_with_pauses_between_its_jobs_ends_soon_and_between_two_jobs() {
+    for (job, pause) in [(10, 120), (10, 190), (100, 200)] {
+        let [job, pause] = [job, pause].map(Duration::from_millis);
+        let shared = Setting::default().shared();
+        let mut line = consumer(&shared, EXCLUSIVE).await;
 
-    shared.services.lifecycle.begin_drain(DRAIN);
-    line.run(3 * TICK).await;
-    line.play(&[(From::Client, ack(1, false)), (From::Broker, deliver(2))])
+        shared.services.lifecycle.begin_drain(DRAIN);
+        let began = Instant::now();
+        let mut tag = 1;
+        while line.client.has_heard(&deliver(tag)) {
+            line.run(job).await;
+            line.play(&[(From::Client, ack(tag, false))]).await;
+            assert!(
+                line.broker.has_heard(&ack(tag, false)),
+                "{job:?}: job {tag} is cut"
+            );
+            line.run(pause).await;
+            tag += 1;
+            line.play(&[(From::Broker, deliver(tag))]).await;
+        }
+        assert!(
+            began.elapsed() < DRAIN / 5,
+            "{pause:?}: {:?}",
+            began.elapsed()
+        );
+    }
+}
+
+/// A consumer that published only long ago may be alone, and would lose its backlog with the skipped jobs.
+#[tokio::test(start_paused = true)]
+async fn only_a_worker_that_sends_results_gets_no_job_after_its_turn_also_if_their_channel_is_closed()
+ {
+    use peers::amqp091::words::{Message, channel_open, channel_open_ok};
+    for (last_job, gets_more) in [(1, false), (2, false), (3, true)] {
+        let shared = Setting::default().shared();
+        let mut line = consumer(&shared, AUTO_DELETE).await;
+        let close = method(2, (20, 40), &[&[0, 200], &short(""), &[0; 4]]);
+        let result = [Message::on(2, 0).publish_head(), close];
+        line.play(&[
+            (From::Client, channel_open(2)),
+            (From::Broker, channel_open_ok(2)),
+            (From::Client, result.concat()),
+            (From::Broker, method(2, (20, 41), &[])),
+        ])
         .await;
-    assert!(line.broker.has_heard(&ack(1, false)));
-    assert!(!line.client.has_heard(&deliver(2)));
+        for tag in 1..last_job {
+            line.play(&[
+                (From::Client, ack(tag, false)),
+                (From::Broker, deliver(tag + 1)),
+            ])
+            .await;
+        }
+
+        shared.services.lifecycle.begin_drain(DRAIN);
+        line.run(3 * TICK).await;
+        let (done, next) = (ack(last_job, false), deliver(last_job + 1));
+        line.play(&[(From::Client, done.clone()), (From::Broker, next.clone())])
+            .await;
+        assert!(line.broker.has_heard(&done));
+        assert_eq!(line.client.has_heard(&next), gets_more, "{last_job}");
+    }
 }
 
 /// How long the consumer gets jobs. Fails unless the broker gets the acknowledgement of each one.

@@ -109,7 +109,8 @@ async fn only_the_right_password_lets_a_backlog_pass() {
     site.log_in(&wrong).await;
     assert!(site.old.broker.heard.len() <= 32 * SMALL.len());
 
-    assert!(site.log_in(&DEVICE).await < SECOND);
+    // The broker needs more than a moment to read a whole backlog.
+    assert!((SECOND / 4..SECOND).contains(&site.log_in(&DEVICE).await));
     assert_eq!(site.old.broker.heard, SMALL.repeat(200));
     assert!(site.shared.services.quotas.full_at() > Instant::now() + 15 * SECOND);
 }
