@@ -5,6 +5,7 @@
 //! `sizegate-bench flood` prints the table for a flood of oversized messages. `ROUNDS` sets the number of rounds.
 //! `sizegate-bench brokers` compares real brokers with and without sizegate.
 //! `sizegate-bench everyday [TEXT]` measures paced messages of 3 to 300 kB in front of real brokers.
+//! `sizegate-bench links [TEXT]` measures uploads over a link of 20 Mbit/s.
 //! `sizegate-bench storm [TEXT]` prints the table for storms of TLS handshakes.
 //! `sizegate-bench instructions [--renew|--peers]` counts the instructions of the whole program.
 //! `sizegate-bench issuing` measures what issued certificates add to a connection.
@@ -49,6 +50,8 @@ fn main() {
         ["storm", text] => storm::print(text),
         ["everyday"] => everyday::print(""),
         ["everyday", text] => everyday::print(text),
+        ["links"] => everyday::links::print(""),
+        ["links", text] => everyday::links::print(text),
         ["brokers"] => overhead::print(),
         ["instructions"] => process::CEILINGS.compare(&process::counts()),
         ["instructions", "--renew"] => process::CEILINGS.renew(&process::counts()),
@@ -60,7 +63,7 @@ fn main() {
         [] => table::print(""),
         [text] => table::print(text),
         _ => panic!(
-            "expected a text, `brokers`, `everyday`, `storm`, `instructions`, `flood`, `rate`, `issuing` or `start`"
+            "expected a text, `brokers`, `everyday`, `links`, `storm`, `instructions`, `flood`, `rate`, `issuing` or `start`"
         ),
     }
 }

@@ -4,6 +4,7 @@
 //! broker has. Each proxy has devices of its own, and they take turns within each round.
 
 mod device;
+pub(crate) mod links;
 mod site;
 mod websocket;
 

@@ -6,6 +6,8 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
+use tempfile::TempDir;
+
 use super::device::{Device, Protocol};
 use super::websocket::WebSocket;
 use crate::brokers::{Broker, start_rabbitmq};
@@ -20,6 +22,8 @@ pub(super) enum Access {
     Plain,
     /// The proxies end TLS. The broker alone has none.
     Tls,
+    /// The proxies end TLS, and so does the broker alone.
+    TlsEverywhere,
     /// sizegate ends WebSocket, and the other proxies leave that to the broker.
     WebSocket,
     /// sizegate has a memory limit, for which these devices are a large fleet.
@@ -31,11 +35,27 @@ pub(super) struct Site {
     pub(super) access: Access,
     pub(super) broker: Proxy,
     _names: Option<Proxy>,
+    /// The folder with the broker's own certificate.
+    _folder: TempDir,
 }
 
 impl Site {
     pub(super) fn start(protocol: Protocol, access: Access) -> Self {
-        let (broker, _names) = match (protocol, access) {
+        let folder = tempfile::tempdir().unwrap();
+        let tls = (access == Access::TlsEverywhere).then(|| certificate(folder.path()));
+        let both = folder.path().join("both.pem").display().to_string();
+
+        let (mut broker, _names) = match (protocol, access) {
+            (Protocol::Mqtt, Access::TlsEverywhere) => Broker::Mosquitto.start(&format!(
+                "user root\nlistener {OPEN_PORT}\ncertfile {both}\nkeyfile {both}"
+            )),
+            (_, Access::TlsEverywhere) => start_rabbitmq(
+                "4",
+                &format!(
+                    "listeners.ssl.open = 0.0.0.0:{OPEN_PORT}\nloopback_users = none\n\
+                     ssl_options.certfile = {both}\nssl_options.keyfile = {both}"
+                ),
+            ),
             (Protocol::Mqtt, Access::WebSocket) => Broker::Mosquitto.start(&format!(
                 "listener {OPEN_PORT}\nprotocol websockets\nsocket_domain ipv4"
             )),
@@ -45,6 +65,7 @@ impl Site {
                 &format!("listeners.tcp.open = 0.0.0.0:{OPEN_PORT}\nloopback_users = none"),
             ),
         };
+        broker.tls = tls;
         if protocol != Protocol::Mqtt {
             Broker::RabbitMq.connect(broker.address, "").declare(INBOX);
         }
@@ -53,6 +74,7 @@ impl Site {
             access,
             broker,
             _names,
+            _folder: folder,
         }
     }
 
@@ -64,7 +86,8 @@ impl Site {
         };
         let mut tls = None;
         let mut proxy = Proxy::spawn_on(self.host(), |folder, address| {
-            tls = (self.access == Access::Tls).then(|| certificate(folder));
+            tls = matches!(self.access, Access::Tls | Access::TlsEverywhere)
+                .then(|| certificate(folder));
             let usual = command(name, folder, address, upstream, tls.is_some());
             match self.access {
                 Access::WebSocket if is_sizegate => with_websocket(&usual),
@@ -84,7 +107,7 @@ impl Site {
         let socket = dial(proxy.map_or((self.host(), OPEN_PORT).into(), |it| it.address));
         let stream = match self.access {
             Access::WebSocket => Box::new(WebSocket::open(socket)),
-            _ => secure(socket, proxy.and_then(|it| it.tls.as_ref())),
+            _ => secure(socket, proxy.unwrap_or(&self.broker).tls.as_ref()),
         };
         Device::log_in(self.protocol, stream)
     }
