@@ -7,7 +7,7 @@ use crate::cli::EarlyExit;
 pub use crate::compat::config::run_service;
 use crate::config::Setup;
 use crate::lifecycle::{DrainOutcome, report_readiness};
-use crate::run::{RunError, Sidecar};
+use crate::run::{FirstThread, RunError, Sidecar};
 use crate::{commands, memory, telemetry};
 
 /// Carries out a command line, with the program's name first.
@@ -23,7 +23,9 @@ pub(crate) fn serve(setup: Setup) -> Result<DrainOutcome, RunError> {
     memory::avoid_huge_pages();
     let (level, format) = (setup.flags.log_level, setup.flags.log_format);
     telemetry::start(telemetry::LogSettings { level, format })?;
-    Sidecar::open(setup)?.run_with(report_readiness)
+    // A script that waits for a port may send a signal as soon as that accepts.
+    let first_thread = FirstThread::prepare()?;
+    Sidecar::open(setup)?.run_with(first_thread, report_readiness)
 }
 
 /// An error and its causes in one line.

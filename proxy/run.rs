@@ -17,7 +17,7 @@ use tracing::{error, info, warn};
 
 use crate::admin::AdminPort;
 use crate::config::{LimitsFile, Setup, TlsFiles, Warning, blind_to_certificates, client_cost};
-use crate::lifecycle::{DrainOutcome, DrainTimes, Reloader, Signals, drain};
+use crate::lifecycle::{DrainOutcome, DrainTimes, ReloadSignal, Reloader, Signals, drain};
 use crate::listen;
 use crate::memory::{Container, Memory, RunQueue, return_freed_memory};
 use crate::ports::{self, ClientPorts, ListeningSocket, PortError};
@@ -53,6 +53,22 @@ pub struct Sidecar {
     /// The files that may change.
     files: Reloader,
     site: Site,
+}
+
+/// The runtime of the first thread, with its signals.
+pub(crate) struct FirstThread {
+    signals: (Signals, ReloadSignal),
+    runtime: Runtime,
+}
+
+impl FirstThread {
+    /// From now on, a signal waits for the sidecar instead of ending the process.
+    pub(crate) fn prepare() -> Result<Self, RunError> {
+        let runtime = runtime()?;
+        let signals = runtime.block_on(async { Signals::take() });
+        let signals = signals.map_err(RunError::Signals)?;
+        Ok(Self { signals, runtime })
+    }
 }
 
 impl Sidecar {
@@ -150,12 +166,15 @@ impl Sidecar {
 
     /// Serves clients until a signal arrives and all connections have ended.
     pub fn run(self) -> Result<DrainOutcome, RunError> {
-        self.run_with(|| ())
+        self.run_with(FirstThread::prepare()?, || ())
     }
 
-    /// Serves clients as [`Sidecar::run`] does. Calls `on_ready` once signals are handled, because a reload would end
-    /// the process before that.
-    pub(crate) fn run_with(mut self, on_ready: fn()) -> Result<DrainOutcome, RunError> {
+    /// Serves clients as [`Sidecar::run`] does, and calls `on_ready` once it does.
+    pub(crate) fn run_with(
+        mut self,
+        first_thread: FirstThread,
+        on_ready: fn(),
+    ) -> Result<DrainOutcome, RunError> {
         let folder = self.shared.flags.state_dir.as_deref();
         let state = folder.map(|folder| State::new(folder, self.facts()));
 
@@ -172,8 +191,8 @@ impl Sidecar {
                 })
                 .map_err(RunError::Thread)?;
         }
-        let runtime = runtime()?;
-        let outcome = runtime.block_on(self.run_first(first, state, on_ready));
+        let FirstThread { runtime, signals } = first_thread;
+        let outcome = runtime.block_on(self.run_first(first, state, signals, on_ready));
         // A file on a slow disk may still be read or written.
         runtime.shutdown_background();
         telemetry::STDERR.wait_until_written();
@@ -192,11 +211,11 @@ impl Sidecar {
         self,
         sockets: Vec<ListeningSocket>,
         state: Option<Arc<State>>,
+        (mut signals, reload_signal): (Signals, ReloadSignal),
         on_ready: fn(),
     ) -> Result<DrainOutcome, RunError> {
         let facts = self.facts();
         let shared = &self.shared;
-        let (mut signals, reload_signal) = Signals::take().map_err(RunError::Signals)?;
         let lifecycle = &shared.services.lifecycle;
         let services = || Arc::clone(&shared.services);
 

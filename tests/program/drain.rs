@@ -3,9 +3,12 @@
 use std::io::ErrorKind;
 use std::net::TcpStream;
 
+use rustix::process::{Pid, Signal, kill_process};
+
 use crate::support::mqtt::{Version, sized_publish};
 use crate::support::{
-    Conversation, Peer, amqp10, amqp091, expect_quiet, field, message, pass, wait_for,
+    Conversation, Peer, amqp10, amqp091, expect_quiet, field, free_port, message, pass, program,
+    wait_for,
 };
 
 #[test]
@@ -347,4 +350,24 @@ fn shutdown_within_a_packet() -> (Conversation, Peer, Peer, Vec<u8>) {
     client.expect(&publish, "the first part of a message");
     begin_shutdown(&conversation);
     (conversation, client, broker, rest)
+}
+
+#[test]
+fn signals_are_handled_as_soon_as_a_port_accepts() {
+    for _ in 0..10 {
+        let [listen, upstream] = [(); 2].map(|()| format!("127.0.0.1:{}", free_port()));
+        let mut command = program();
+        command.args(["--listen", &listen, "--upstream", &upstream, "--admin=off"]);
+        command.args(["--drain-timeout=0s", "--log-level=error"]);
+        let mut child = command.spawn().unwrap();
+
+        // A pause between two attempts would miss the moment.
+        while TcpStream::connect(&listen).is_err() {
+            assert_eq!(child.try_wait().unwrap(), None);
+        }
+        for signal in [Signal::HUP, Signal::TERM] {
+            kill_process(Pid::from_child(&child), signal).unwrap();
+        }
+        assert_eq!(child.wait().unwrap().code(), Some(0));
+    }
 }
