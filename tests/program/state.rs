@@ -105,7 +105,7 @@ fn a_hanging_disk_stops_no_start_no_client_and_no_stop() {
     send(&node, "report", 1_000);
     expect_failure(&node.sidecar, "does not answer");
     stop(&mut node.sidecar);
-    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
+    assert!(!folder.path().join("state.json.new").exists());
 }
 
 #[test]
@@ -125,7 +125,7 @@ fn a_save_that_breaks_off_keeps_the_earlier_state_and_the_exit_code() {
 
     sidecar.log_line(|line| field(line, "error").contains("cannot be written"));
     assert_eq!(fs::read(&file).unwrap(), before);
-    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
+    assert!(!folder.path().join("state.json.new").exists());
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The folder of `--state-dir`, and the one file in it. Each call may wait for the disk.
+//! The folder of `--state-dir`, and the file with the state in it. Each call may wait for the disk.
 //!
 //! The file is replaced only while this process has the lock of the folder, and only if it still holds what this process
 //! has last read or written. So neither a second process nor a volume that is mounted late loses anything.
@@ -10,7 +10,7 @@ use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use rustix::fs::{FlockOperation, flock};
+use rustix::fs::{FlockOperation, Mode, OFlags, flock, openat};
 use rustix::io::Errno;
 
 use crate::tools::snapshot;
@@ -18,17 +18,24 @@ use crate::tools::snapshot;
 /// A folder that this process has locked.
 pub(super) struct Folder {
     path: PathBuf,
-    /// It holds the lock, which the kernel releases even after a crash.
-    handle: File,
+    lock: Lock,
     /// The hash of the file as it was last read or written; none if there was no file.
     known: Option<u64>,
     /// The stamp of the file at that time.
     stamp: Option<Stamp>,
 }
 
+/// The locks of a folder, which the kernel releases even after a crash.
+struct Lock {
+    /// 0.1.10 locks only this.
+    folder: File,
+    /// NFS shares only the lock of a file that is open for writing. None if that file cannot be opened.
+    file: Option<File>,
+}
+
 /// Recognizes a file without reading it. A new owner or mode does not change the stamp.
 #[derive(PartialEq, Eq)]
-struct Stamp {
+pub(super) struct Stamp {
     device: u64,
     inode: u64,
     length: u64,
@@ -59,12 +66,12 @@ pub(super) enum StateError {
 impl Folder {
     /// Locks the folder, and returns the bytes of its file if it has one.
     pub(super) fn open(path: &Path) -> Result<(Self, Option<Vec<u8>>), StateError> {
-        let handle = lock(path)?;
+        let lock = Lock::take(path)?;
         let stamp = stamp(&path.join(FILE));
         let bytes = read(path)?;
         let folder = Self {
             path: path.to_owned(),
-            handle,
+            lock,
             known: bytes.as_deref().map(hash),
             stamp,
         };
@@ -92,16 +99,16 @@ impl Folder {
             .inspect_err(|_| self.remove_draft())?;
         self.known = Some(hash(bytes));
         self.stamp = stamp(&self.path.join(FILE));
-        Ok(self.handle.sync_all()?)
+        Ok(sync_folder(&self.lock.folder)?)
     }
 
     fn check_unchanged(&mut self) -> Result<(), StateError> {
-        let locked = self.handle.metadata();
+        let locked = self.lock.folder.metadata();
         let current = fs::metadata(&self.path).map_err(StateError::Folder)?;
         let is_same_folder = locked
             .is_ok_and(|locked| (locked.dev(), locked.ino()) == (current.dev(), current.ino()));
         if !is_same_folder {
-            self.handle = lock(&self.path)?;
+            self.lock = Lock::take(&self.path)?;
         }
 
         // After a broker's `chown -R`, the file is unreadable, but the rename needs only the folder.
@@ -139,21 +146,47 @@ impl Folder {
     }
 }
 
-impl Drop for Folder {
-    /// Closing is not enough in an embedding program, where a child process may have a copy of the handle.
-    fn drop(&mut self) {
-        _ = flock(&self.handle, FlockOperation::Unlock);
+impl Lock {
+    fn take(path: &Path) -> Result<Self, StateError> {
+        // The dot makes this fail for anything but a folder.
+        let folder = File::open(path.join(".")).map_err(StateError::Folder)?;
+        let flags = OFlags::RDWR | OFlags::CREATE | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        let file = openat(&folder, LOCK, flags, Mode::RUSR | Mode::WUSR);
+        let lock = Self {
+            folder,
+            file: file.ok().map(File::from),
+        };
+
+        // Some network file systems have no locks. The comparison before each save still finds a second process.
+        let is_taken =
+            |it| flock(it, FlockOperation::NonBlockingLockExclusive) == Err(Errno::WOULDBLOCK);
+        let is_in_use = lock.handles().any(is_taken);
+        match is_in_use {
+            true => Err(StateError::InUse),
+            false => Ok(lock),
+        }
+    }
+
+    fn handles(&self) -> impl Iterator<Item = &File> {
+        [&self.folder].into_iter().chain(&self.file)
     }
 }
 
-fn lock(folder: &Path) -> Result<File, StateError> {
-    // The dot makes this fail for anything but a folder.
-    let handle = File::open(folder.join(".")).map_err(StateError::Folder)?;
-    match flock(&handle, FlockOperation::NonBlockingLockExclusive) {
-        Err(Errno::WOULDBLOCK) => Err(StateError::InUse),
-        // Some network file systems have no locks. The comparison before each save still finds a second process.
-        Ok(()) | Err(_) => Ok(handle),
+impl Drop for Lock {
+    /// Closing is not enough in an embedding program, where a child process may have a copy of the handle.
+    fn drop(&mut self) {
+        for handle in self.handles() {
+            _ = flock(handle, FlockOperation::Unlock);
+        }
     }
+}
+
+/// Writes a rename to the disk, unless the file system has no such call for a folder.
+pub(super) fn sync_folder(folder: &File) -> io::Result<()> {
+    folder.sync_all().or_else(|error| match error.kind() {
+        ErrorKind::InvalidInput | ErrorKind::Unsupported => Ok(()),
+        _ => Err(error),
+    })
 }
 
 fn read(folder: &Path) -> Result<Option<Vec<u8>>, StateError> {
@@ -166,7 +199,7 @@ fn read(folder: &Path) -> Result<Option<Vec<u8>>, StateError> {
     }
 }
 
-fn stamp(file: &Path) -> Option<Stamp> {
+pub(super) fn stamp(file: &Path) -> Option<Stamp> {
     let metadata = fs::metadata(file).ok()?;
     Some(Stamp {
         device: metadata.dev(),
@@ -183,6 +216,7 @@ fn hash(bytes: &[u8]) -> u64 {
 }
 
 pub(super) const FILE: &str = "state.json";
+pub(super) const LOCK: &str = "state.lock";
 pub(super) const DRAFT: &str = "state.json.new";
 /// The file has the names of clients, and a name can be a secret.
 const PRIVATE: u32 = 0o600;

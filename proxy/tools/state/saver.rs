@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing::info;
 
-use super::folder::{FILE, Folder, StateError};
+use super::folder::{FILE, Folder, Stamp, StateError, stamp};
 use crate::tools::live::facts::Facts;
 use crate::tools::snapshot;
 
@@ -16,6 +16,8 @@ pub(super) struct Saver {
     facts: Facts,
     /// None until the old state is loaded, so nothing can be written before that.
     folder: Option<Folder>,
+    /// A file that is no usable snapshot, and the cause. Parsing it again would only take memory.
+    damaged: Option<(Stamp, String)>,
     /// The [`largest_sizes`] in the file; none if it may lack some.
     saved_sizes: Option<Vec<u64>>,
     /// The time of the last save, or else of the start.
@@ -41,6 +43,7 @@ impl Saver {
             path,
             facts,
             folder: None,
+            damaged: None,
             saved_sizes: None,
             saved_at: now,
             paused_until: now,
@@ -78,17 +81,25 @@ impl Saver {
     }
 
     fn load(&mut self) -> Result<(), StateError> {
+        let file = self.path.join(FILE);
+        let stamp = stamp(&file);
+        if let Some((damaged, cause)) = &self.damaged
+            && stamp.as_ref() == Some(damaged)
+        {
+            return Err(StateError::Unusable(cause.clone()));
+        }
+
         let (folder, bytes) = Folder::open(&self.path)?;
         let services = &self.facts.services;
         let restored = bytes.map(|bytes| snapshot::restore(&bytes, services));
         let restored = restored.transpose().map_err(|fault| {
             // The advice after the cause is for the user of `--from`.
             let cause = fault.split("; ").next().unwrap_or_default();
+            self.damaged = stamp.map(|stamp| (stamp, cause.to_owned()));
             StateError::Unusable(cause.to_owned())
         })?;
         let restored = restored.unwrap_or_default();
 
-        let file = self.path.join(FILE);
         let watched_seconds = restored.watched.as_secs();
         info!(file = %file.display(), watched_seconds, "state loaded");
 

@@ -1,9 +1,10 @@
 use std::fs;
 use std::os::unix::fs::{FileExt, PermissionsExt, symlink};
 
+use rustix::fs::{FlockOperation, flock};
 use tempfile::tempdir;
 
-use super::folder::DRAFT;
+use super::folder::{DRAFT, LOCK, sync_folder};
 use super::*;
 use crate::memory::tests::{TestGauge, percent};
 use crate::tools::snapshot::tests::Node;
@@ -155,6 +156,51 @@ fn an_unusable_file_is_kept_until_the_operator_removes_it() {
 }
 
 #[test]
+fn a_damaged_file_is_parsed_again_only_after_it_has_changed() {
+    let folder = tempdir().unwrap();
+    let (file, whole) = (folder.path().join(FILE), Node::new("").0.snapshot());
+    fs::write(&file, "x".repeat(whole.len())).unwrap();
+    let mut start = Start::new(folder.path());
+    start.save().unwrap_err();
+
+    // A repair that keeps the stamp shows whether the file is read.
+    let handle = fs::OpenOptions::new().write(true).open(&file).unwrap();
+    let modified = handle.metadata().unwrap().modified().unwrap();
+    handle.write_all_at(whole.as_bytes(), 0).unwrap();
+    handle.set_modified(modified).unwrap();
+    start.save().unwrap_err();
+
+    handle
+        .set_modified(modified + Duration::from_secs(2))
+        .unwrap();
+    start.save().unwrap();
+}
+
+/// 0.1.10 locks only the folder, and of a process on another NFS client, only the lock of the file shows.
+#[test]
+fn either_lock_keeps_a_second_process_out() {
+    for name in [".", LOCK] {
+        let folder = tempdir().unwrap();
+        fs::write(folder.path().join(LOCK), "").unwrap();
+        let other = fs::File::open(folder.path().join(name)).unwrap();
+        flock(&other, FlockOperation::LockExclusive).unwrap();
+        let mut start = Start::new(folder.path());
+        assert!(matches!(start.save(), Err(StateError::InUse)), "{name}");
+
+        flock(&other, FlockOperation::Unlock).unwrap();
+        start.save().unwrap();
+    }
+}
+
+#[test]
+fn a_folder_that_cannot_be_synchronized_is_no_failure() {
+    // This answers with EINVAL, as some network file systems do for a folder.
+    let handle = fs::File::open("/dev/null").unwrap();
+    handle.sync_all().unwrap_err();
+    sync_folder(&handle).unwrap();
+}
+
+#[test]
 fn a_second_process_waits_for_the_folder_and_then_adds_to_its_state() {
     let folder = tempdir().unwrap();
     let folder = folder.path();
@@ -253,7 +299,11 @@ fn the_file_is_private_and_no_link_redirects_a_save() {
     symlink("other", folder.join(DRAFT)).unwrap();
     Start::new(folder).save().unwrap();
     assert_eq!(mode(), 0o600);
-    assert_eq!(fs::read_dir(folder).unwrap().count(), 1);
+    assert_eq!(
+        fs::read_dir(folder).unwrap().count(),
+        2,
+        "the file and its lock"
+    );
 
     fs::set_permissions(&file, fs::Permissions::from_mode(0o660)).unwrap();
     Start::new(folder).step(Occasion::Check, 0).unwrap();
