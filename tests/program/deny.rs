@@ -89,7 +89,8 @@ fn an_unfinished_upload_does_not_keep_a_denied_client_connected() {
 
         reload(&conversation, rule(protocol));
         broker.expect_gone("the end within the frame");
-        client.expect_gone("the end");
+        // AMQP 0-9-1 gives the reason first.
+        client.read_to_the_end();
     }
 }
 
@@ -235,14 +236,21 @@ fn the_commands_know_denied_clients() {
             String::from_utf8(output.stdout).unwrap(),
         )
     };
+    // A loop of logins shows its name without any message.
+    for _ in 0..2 {
+        conversation.client(Version::V5, "idle");
+        let open = "sizegate_connections_active";
+        conversation.sidecar.metric_becomes(open, &[], 0.0);
+    }
     let _idle = conversation.client(Version::V5, "idle");
+    let _silent = conversation.client(Version::V5, "silent");
     let (mut client, mut broker) = conversation.greeted("mqtt");
     let ping = PINGREQ;
     client.send([&messages("mqtt", 0..2), &ping[..]].concat());
     broker.expect([&messages("mqtt", 0..1), &ping[..]].concat(), "a ping");
     counts(&conversation, "delayed", 1);
     let (_, top) = run(&["top", "--once"]);
-    assert!(top.contains("1msg/1h; 19.5Ki waiting"), "{top}");
+    assert!(top.contains("1msg/1h; 19.6Ki waiting"), "{top}");
 
     let rules = "--deny client:idle\n--deny client:typo\n--connections user:u=0\n";
     std::fs::write(folder.path().join("new"), rules).unwrap();
@@ -253,6 +261,7 @@ fn the_commands_know_denied_clients() {
     };
     assert_eq!(code, Some(2), "{plan}");
     assert!(has_line(&plan, &["idle", "127.0.0.1", "--deny"]), "{plan}");
+    assert!(plan.contains("their names are unknown"), "{plan}");
     assert!(has_line(&plan, &["user:u", "new: no limit"]), "{plan}");
     assert!(
         plan.contains("NOTHING SEEN\nRULE\n--deny client:typo"),

@@ -20,8 +20,16 @@ pub(super) struct Rate {
     debt: Debt,
     /// What the latest message has been charged.
     last: Charge,
-    /// The bytes or messages that it has taken from the allowance; none unless it has logged in during a loop of bursts.
-    taken_in_loop: Option<u64>,
+    /// None unless it has logged in during a loop of bursts.
+    in_loop: Option<LoopVisit>,
+}
+
+/// A connection that may be one burst of a loop.
+#[derive(Clone, Copy, Debug)]
+struct LoopVisit {
+    since: Nanos,
+    /// The bytes or messages that it has taken from the allowance.
+    taken: u64,
 }
 
 /// What one message has cost.
@@ -49,7 +57,7 @@ impl Rate {
             keys,
             debt: Debt::default(),
             last: Charge::default(),
-            taken_in_loop: None,
+            in_loop: None,
         }
     }
 
@@ -57,13 +65,17 @@ impl Rate {
     pub(super) fn log_in(&mut self) {
         let debts = &self.usage.debts;
         self.debt = debts.of(self.keys);
-        self.taken_in_loop = debts.is_loop(self.keys, self.usage.now()).then_some(0);
+        let since = self.usage.now();
+        self.in_loop = debts
+            .is_loop(self.keys, since)
+            .then_some(LoopVisit { since, taken: 0 });
     }
 
     /// After a reload, keeps the debt if the rule is unchanged.
-    pub(super) fn continue_from(&mut self, earlier: &Self) {
+    pub(super) fn continue_from(&mut self, earlier: &mut Self) {
         if self.keys.client == earlier.keys.client {
             self.debt = earlier.debt;
+            self.in_loop = earlier.in_loop.take();
         }
     }
 
@@ -96,8 +108,8 @@ impl Rate {
     pub(super) fn charge(&mut self, now: Nanos, amount: u64) {
         self.bucket.charge(now, amount);
         self.last.taken = self.last.taken.saturating_add(amount);
-        if let Some(taken) = &mut self.taken_in_loop {
-            *taken = taken.saturating_add(amount);
+        if let Some(visit) = &mut self.in_loop {
+            visit.taken = visit.taken.saturating_add(amount);
         }
     }
 
@@ -137,10 +149,11 @@ impl Rate {
 
 impl Drop for Rate {
     /// The allowance refills while a loop's logins are held. Using both would let it send at twice its rate.
+    /// What the connection has earned in its own time does not count, so a client that keeps the rate adds nothing.
     fn drop(&mut self) {
-        if let Some(taken) = self.taken_in_loop {
-            let time = self.bucket.time(taken);
+        if let Some(LoopVisit { since, taken }) = self.in_loop {
             let now = self.usage.now();
+            let time = self.bucket.time(taken).saturating_sub(now - since);
             self.usage.debts.add_to_loop(self.keys, time, now);
         }
     }

@@ -74,9 +74,9 @@ impl Rates {
     }
 
     /// After a reload, keeps the debts under the rules that are unchanged.
-    pub(super) fn continue_from(&mut self, earlier: &Self) {
+    pub(super) fn continue_from(&mut self, earlier: &mut Self) {
         for rate in &mut self.rates {
-            for earlier in &earlier.rates {
+            for earlier in &mut earlier.rates {
                 rate.continue_from(earlier);
             }
         }

@@ -66,7 +66,7 @@ impl Throttle {
 
     /// Sets the rates of new rules.
     pub(super) fn replace_rates(&mut self, mut rates: Rates) {
-        rates.continue_from(&self.rates);
+        rates.continue_from(&mut self.rates);
         self.rates = rates;
     }
 

@@ -58,6 +58,31 @@ async fn the_last_messages_of_delayed_neighbours_make_no_loop_of_one_departure()
     assert!(start.elapsed() < SECOND / 2);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_client_that_keeps_the_rate_adds_nothing_to_a_loop_when_it_leaves() {
+    let shared = with_rate(QuotaKind::Messages, 10, SECOND, Mode::Enforce);
+    let wave = async || {
+        for number in 0..12 {
+            burst(&shared, &format!("device-{number}"), 25).await;
+        }
+    };
+    wave().await;
+    let mut steady = log_in_as(&shared, "steady").await;
+    for _ in 0..600 {
+        publish(&mut steady).await;
+        sleep(SECOND / 4).await;
+    }
+
+    wave().await;
+    let (bench, broker) = steady;
+    drop((bench.client, broker));
+    bench.relay.await.unwrap();
+
+    let start = Instant::now();
+    log_in_as(&shared, "newcomer").await;
+    assert!(start.elapsed() < SECOND / 2, "{:?}", start.elapsed());
+}
+
 /// One client may be ahead of its rate by a minute and a burst. A burst of any size counts for at most two minutes.
 #[tokio::test(start_paused = true)]
 async fn a_loop_of_bursts_gains_nothing_by_new_ids() {

@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::change::Change;
 use crate::names::ClientKey;
 use crate::tools::shared::observed::Observed;
-use crate::traffic::{MOST_CLIENTS, Peaks};
+use crate::traffic::{MOST_CLIENTS, Peaks, Returning};
 
 /// A client that may log in today, and would be denied.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -24,13 +24,15 @@ pub(super) struct DeniedClient<'a> {
 
 /// The clients of one process that the change would deny.
 pub(super) fn clients<'a>(change: &Change, observed: &'a Observed) -> BTreeSet<DeniedClient<'a>> {
-    // A client that only logs in, polls or subscribes has a row, but no noted message.
     let rows = observed.clients.iter().map(|row| {
         let noted = Peaks::sightings(&row.peaks).next();
         let syntax = noted.map(|sighting| sighting.note.syntax);
         (&row.sums.client, row.sums.peer, syntax)
     });
-    let notes = observed.notes();
+    // A client in a loop of logins may never send a message.
+    let notes = observed
+        .notes()
+        .chain(returning(observed).map(|it| &it.note));
     let notes = notes.map(|note| (&note.client, note.peer, Some(note.syntax)));
 
     let denied = rows.chain(notes).filter_map(|(names, peer, syntax)| {
@@ -63,9 +65,36 @@ pub(super) fn new_rules(change: &Change) -> BTreeSet<&str> {
 
 /// Why further clients may be denied.
 pub(super) fn doubt(change: &Change, observed: &Observed) -> Option<&'static str> {
-    let may_hide = observed.clients.len() >= MOST_CLIENTS && !new_rules(change).is_empty();
-    may_hide
-        .then_some("The table of clients is full, so --deny may match clients that are not listed.")
+    if new_rules(change).is_empty() {
+        return None;
+    }
+    if observed.clients.len() >= MOST_CLIENTS {
+        return Some(
+            "The table of clients is full, so --deny may match clients that are not listed.",
+        );
+    }
+
+    let has_row = |it: &&Returning| {
+        observed
+            .clients
+            .iter()
+            .any(|row| row.sums.client == it.note.client)
+    };
+    let without_row = returning(observed)
+        .filter(|it| !has_row(it))
+        .map(|it| it.figures);
+    let listed = observed.clients.iter().filter_map(|row| row.recent.logins);
+    let named: u64 = listed.chain(without_row).map(|it| it.connections).sum();
+    (named < observed.connections).then_some(
+        "Some connected clients have had no message, so their names are unknown, and --deny may match them too.",
+    )
+}
+
+fn returning(observed: &Observed) -> impl Iterator<Item = &Returning> {
+    observed
+        .live
+        .iter()
+        .flat_map(|live| &live.returning_clients)
 }
 
 fn rule_for<'p>(
