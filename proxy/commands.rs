@@ -25,6 +25,7 @@ pub(crate) fn carry_out(argv: &[OsString]) -> Result<Option<Setup>, EarlyExit> {
             let answer = tools::explain(argv.split_at(2).1)?;
             return Err(EarlyExit::done(printable(&answer)));
         }
+        ["version"] => return configure(&["sizegate", "--version"].map(OsString::from)).map(Some),
         ["help", "explain"] => return Err(EarlyExit::done(tools::EXPLAIN_HELP)),
         ["help", name] if is_command(name) => (name, &["--help"][..]),
         [name, ref rest @ ..] if is_command(name) => (name, rest),

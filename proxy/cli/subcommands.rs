@@ -40,7 +40,7 @@ pub struct TopArgs {
     #[argh(option, arg_name = "FILE")]
     pub(crate) from: Vec<PathBuf>,
 
-    /// the address of a listener, if several sizegates are running
+    /// the address or the port of a listener, if several sizegates are running
     #[argh(positional, arg_name = "ADDR:PORT")]
     pub(crate) listen: Option<String>,
 }
@@ -62,7 +62,7 @@ pub(crate) struct SuggestArgs {
     #[argh(option, arg_name = "FILE")]
     pub(crate) merge: Vec<PathBuf>,
 
-    /// the address of a listener, if several sizegates are running
+    /// the address or the port of a listener, if several sizegates are running
     #[argh(positional, arg_name = "ADDR:PORT")]
     pub(crate) listen: Option<String>,
 }
@@ -71,7 +71,7 @@ pub(crate) struct SuggestArgs {
 #[derive(Debug, FromArgs, ArgsInfo)]
 #[argh(subcommand, name = "snapshot", help_triggers("-h", "--help", "help"))]
 pub(crate) struct SnapshotArgs {
-    /// the address of a listener, if several sizegates are running
+    /// the address or the port of a listener, if several sizegates are running
     #[argh(positional, arg_name = "ADDR:PORT")]
     pub(crate) listen: Option<String>,
 }
@@ -108,7 +108,7 @@ pub(crate) struct PlanArgs {
     #[argh(positional, arg_name = "FILE")]
     pub(crate) file: PathBuf,
 
-    /// the address of a listener, if several sizegates are running
+    /// the address or the port of a listener, if several sizegates are running
     #[argh(positional, arg_name = "ADDR:PORT")]
     pub(crate) listen: Option<String>,
 }
@@ -133,7 +133,7 @@ pub(crate) struct VerifyArgs {
     #[argh(switch)]
     pub(crate) json: bool,
 
-    /// the address of a listener, if several sizegates are running
+    /// the address or the port of a listener, if several sizegates are running
     #[argh(positional, arg_name = "ADDR:PORT")]
     pub(crate) listen: Option<String>,
 }

@@ -193,4 +193,5 @@ fn top_finds_sizegate_by_its_second_listener() {
     let second = format!("127.0.0.1:{port}");
     let _site = Conversation::start(&["--listen", "127.0.0.1:0", "--listen", &second]);
     assert!(top(&[&format!(":{port}")]).contains(&second));
+    assert!(top(&[&port.to_string()]).contains(&second));
 }

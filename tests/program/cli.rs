@@ -18,6 +18,7 @@ fn results_are_on_standard_output_and_errors_on_standard_error() {
     let invalid = ["--max-message-size=15", "--threads=0"];
     for (arguments, code, text) in [
         (&["--version"][..], 0, &*version),
+        (&["version"], 0, &*version),
         (&["--help"], 0, "Usage: sizegate"),
         (&[], 64, "sizegate: --listen is missing: "),
         (

@@ -39,7 +39,7 @@ fn a_guess_gets_one_line_with_the_command_signal_or_flag_that_was_meant() {
         ("reload", "SIGHUP"),
         ("relaod", "SIGHUP"),
         ("stop", "SIGTERM"),
-        ("version", "mean --version?"),
+        ("verison", "mean --version?"),
         ("chekc", "mean --check?"),
         ("--config a.yaml", "mean --limits-file?"),
         ("--config=a.yaml", "mean --limits-file?"),

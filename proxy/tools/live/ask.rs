@@ -74,9 +74,13 @@ impl Instance {
     /// The sizegate with the address that was typed after a command, or else the only one.
     pub(crate) fn find(command: &str, typed: Option<&str>) -> Result<Self, EarlyExit> {
         let failed = |why: String| EarlyExit::failed(format!("sizegate {command}: {why}"));
-        let found = match typed.map(listen_address).transpose().map_err(failed)? {
+        let found = match typed.map(wanted_address).transpose().map_err(failed)? {
             None => socket::find().map_err(|it| failed(it.to_string()))?,
-            Some(wanted) => candidates(wanted.address, &socket::find().unwrap_or_default()),
+            Some(wanted) => candidates(
+                wanted,
+                &socket::find().unwrap_or_default(),
+                ask_for_listeners,
+            ),
         };
         match <[String; 1]>::try_from(found) {
             Ok([listen]) => Ok(Self { listen }),
@@ -119,30 +123,40 @@ impl Instance {
     }
 }
 
-/// The first listeners of the sizegates that an address can mean, or else that address.
-fn candidates(wanted: SocketAddr, running: &[String]) -> Vec<String> {
-    let exact = wanted.to_string();
-    let choose = |listeners_of: fn(&str) -> Vec<String>| {
-        let mut found = Vec::new();
-        for first in running {
-            let listeners = listeners_of(first);
-            if listeners.contains(&exact) {
-                return Some(vec![first.clone()]);
-            }
-            if listeners
-                .iter()
-                .any(|listen| listen.parse().is_ok_and(|own| can_mean(wanted, own)))
-            {
-                found.push(first.clone());
-            }
-        }
-        Some(found).filter(|found| !found.is_empty())
+/// The address that was typed after a command. A bare port means that port on any address.
+fn wanted_address(typed: &str) -> Result<SocketAddr, String> {
+    let listen = match typed.parse::<u16>() {
+        Ok(port) => listen_address(&format!(":{port}")),
+        Err(_) => listen_address(typed),
     };
+    Ok(listen?.address)
+}
 
+/// The first listeners of the sizegates that an address can mean, or else that address. An exact match wins.
+pub(super) fn candidates(
+    wanted: SocketAddr,
+    running: &[String],
+    listeners_of: impl Fn(&str) -> Vec<String>,
+) -> Vec<String> {
+    let exact = wanted.to_string();
     // Only the first listener is known without a question.
-    choose(|first| vec![first.to_owned()])
-        .or_else(|| choose(ask_for_listeners))
-        .unwrap_or_else(|| vec![exact])
+    if running.contains(&exact) {
+        return vec![exact];
+    }
+
+    let mut found = Vec::new();
+    for first in running {
+        let listeners = listeners_of(first);
+        if listeners.contains(&exact) {
+            return vec![first.clone()];
+        }
+        let is_meant = |listen: &String| listen.parse().is_ok_and(|own| can_mean(wanted, own));
+        if is_meant(first) || listeners.iter().any(is_meant) {
+            found.push(first.clone());
+        }
+    }
+
+    if found.is_empty() { vec![exact] } else { found }
 }
 
 /// `:1883` finds `127.0.0.1:1883`, and `localhost:1883` finds `[::]:1883`.

@@ -57,3 +57,24 @@ async fn only_a_caller_that_shows_the_suggestion_gets_it() {
         [true, true, false]
     );
 }
+
+#[test]
+fn an_exact_listener_wins_and_a_shared_port_means_both_sizegates() {
+    let [one, other, silent] = ["127.0.0.1:1883", "127.0.0.1:8883", "127.0.0.1:5672"];
+    let listeners_of = |first: &str| match first {
+        "127.0.0.1:5672" => Vec::new(),
+        "127.0.0.1:8883" => vec![first.to_owned(), "127.0.0.2:1883".to_owned()],
+        _ => vec![first.to_owned()],
+    };
+    for (wanted, expected) in [
+        ("127.0.0.2:1883", &[other][..]),
+        ("127.0.0.1:1883", &[one]),
+        ("0.0.0.0:1883", &[one, other]),
+        ("0.0.0.0:5672", &[silent]),
+        ("127.0.0.1:1", &["127.0.0.1:1"]),
+    ] {
+        let running = [one, other, silent].map(String::from);
+        let found = super::ask::candidates(wanted.parse().unwrap(), &running, listeners_of);
+        assert_eq!(found, expected, "{wanted}");
+    }
+}
