@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use gate::internal::{ALL_PROTOCOLS, SharedSettings};
 use gate::policy::Policy;
@@ -67,7 +67,9 @@ impl Services {
     pub(crate) async fn keep_time(self: Arc<Self>) {
         let mut next_minute = Instant::now();
         loop {
-            sleep(Duration::from_secs(1)).await;
+            // A slot of the timeline ends with a second, so the seconds must be those of the clock.
+            sleep(self.traffic.rest_of_second()).await;
+            self.traffic.set_time(SystemTime::now());
             let now = Instant::now();
 
             self.refusals.flush(now, Flush::Due);

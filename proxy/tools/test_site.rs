@@ -1,7 +1,7 @@
 //! For tests: a sizegate whose clients stay connected, on tokio's clock.
 
 use std::collections::HashMap;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use gate::internal::{JudgedMessage, set_by};
 use gate::policy::{AddressSyntax, Verdict};
@@ -10,6 +10,7 @@ use tokio::time::{Instant, advance};
 
 use super::shared::collect::Suggestion;
 use super::shared::report::FullReport;
+use super::snapshot::restore;
 use super::snapshot::tests::Node;
 use crate::traffic::tests::fields_of;
 use crate::traffic::{ConnectionTraffic, ProblemKind};
@@ -116,6 +117,21 @@ impl TestSite {
         metrics
             .traffic()
             .begin_second(Instant::now(), || metrics.sums());
+    }
+
+    /// Sets the system's clock to some seconds since 1970.
+    pub(crate) fn set_time(&self, seconds: u64) {
+        let now = UNIX_EPOCH + Duration::from_secs(seconds);
+        self.node.0.services.traffic().set_time(now);
+    }
+
+    /// Starts again from its state, at some seconds since 1970.
+    pub(crate) fn restart(&mut self, limits: &str, seconds: u64) {
+        let state = self.node.0.snapshot();
+        *self = Self::new(limits);
+        self.set_time(seconds);
+        self.node.0.services.traffic.expect_earlier_sizes();
+        restore(state.as_bytes(), &self.node.0.services).unwrap();
     }
 
     pub(crate) fn report(&self) -> FullReport {

@@ -22,6 +22,7 @@ mod class;
 mod classes;
 mod client_counters;
 mod clients;
+mod clock;
 mod compat;
 mod departed;
 mod earlier;
@@ -85,6 +86,7 @@ pub(crate) use users::{MAX_USERS, UserSums};
 
 use classes::SizeClasses;
 use clients::{KnownCounters, ListedClients, Row};
+use clock::WallClock;
 use figures::SharedLoads;
 use histogram::plausible;
 use history::Period;
@@ -122,6 +124,7 @@ pub struct Traffic {
     problems: ProblemList,
     sampling: SharedSampling,
     started: Instant,
+    clock: Mutex<WallClock>,
     /// A random number that tells these observations from those of every other start.
     id: u64,
     /// The number of the current second, from 1.
@@ -222,6 +225,7 @@ impl Traffic {
             problems: ProblemList::default(),
             sampling: SharedSampling::default(),
             started: now,
+            clock: Mutex::new(WallClock::new(SystemTime::now(), now.elapsed())),
             id: RandomState::new().hash_one(SystemTime::now()),
             second: AtomicU64::new(1),
             second_began: Mutex::new(now),
@@ -309,6 +313,17 @@ impl Traffic {
         self.sampling.least_of_largest.store(smallest, Relaxed);
     }
 
+    /// Records what the system's clock shows now.
+    pub(crate) fn set_time(&self, now: SystemTime) {
+        lock(&self.clock).follow(WallClock::new(now, self.uptime()));
+    }
+
+    /// The time until the next second of the clock begins.
+    pub(crate) fn rest_of_second(&self) -> Duration {
+        let second = Duration::from_secs(1);
+        second - lock(&self.clock).part_of(second, self.uptime())
+    }
+
     /// Begins a new second. `sums` returns the messages of all clients since the start, by direction.
     pub fn begin_second(&self, now: Instant, sums: impl Fn() -> [Sums; 2]) {
         let earlier = Duration::from_secs(self.second.load(Relaxed) - 1);
@@ -318,11 +333,12 @@ impl Traffic {
         let began = std::mem::replace(&mut *lock(&self.second_began), now);
         let lasted = now.saturating_duration_since(began);
 
-        let minute = (uptime.as_secs() / 60) as u32 + 1;
+        let clock = *lock(&self.clock);
+        let minute = clock.minute(uptime);
         let all = self.reading(sums());
         self.clients.end_second(lasted, minute);
         lock(&self.users).end_second(lasted, minute);
-        lock(&self.timeline).end_second(uptime, all, |period| {
+        lock(&self.timeline).end_second(uptime, clock, all, |period| {
             Rankings::new(
                 &self.clients.end_slot(period),
                 lock(&self.users).end_slot(period),
@@ -346,7 +362,8 @@ impl Traffic {
 
     /// The timeline until now. `all` are the messages of all clients since the start, by direction.
     pub(crate) fn timeline(&self, all: [Sums; 2]) -> TimelineCopy {
-        lock(&self.timeline).copy(self.uptime(), self.reading(all), |period| {
+        let clock = *lock(&self.clock);
+        lock(&self.timeline).copy(self.uptime(), clock, self.reading(all), |period| {
             Rankings::new(
                 &self.clients.in_slot(period),
                 lock(&self.users).in_slot(period),

@@ -5,6 +5,8 @@
 
 const KI = 1024;
 const MI = KI * KI;
+/** The report is from 30 seconds after this time. */
+const MINUTE = Date.parse("2030-01-01T14:10:00Z") / 1000;
 const DEFAULT = "--max-message-size";
 const USERS = [
   { user: "camera", vhost: "iot", clients: 30, rate: 610 * KI, pace: 1, largest: 1.5 * MI, limit: 4 * MI, rule: "--limit user:camera=4Mi" },
@@ -43,6 +45,7 @@ export function busySite() {
     search: { terms: [], largest: [], problems: [] },
     denied: { sent: denied(46), received: denied(0) },
     version: "1.2.3", listen: ["10.0.9.1:5672"], uptime_seconds: 3 * 86_400 + 30, reload_age_seconds: null,
+    started_at: MINUTE - 3 * 86_400, has_earlier_sizes: false,
     covered_seconds: { hour: 3600, day: 86_400 }, connections: 345, broker_reachable: true,
     dry_run: false, enforcement: "enforced", advertises_limits: true, has_users: true, has_vhosts: true,
     now: { sent: { bytes_per_second: MI, messages_per_second: 251 }, received: { bytes_per_second: 2 * KI, messages_per_second: 3 } },
@@ -160,7 +163,8 @@ function totals(limit, rule, refused) {
  * @type {(slotsAgo: number, length: number) => Slot}
  */
 function slot(slotsAgo, length) {
-  const seconds = slotsAgo ? length : 30;
+  const beganAt = MINUTE - MINUTE % length - slotsAgo * length;
+  const seconds = Math.min(length, MINUTE + 30 - beganAt);
   const burst = Math.abs(slotsAgo - 10) < 3 ? (3 - Math.abs(slotsAgo - 10) / 2) * MI : 0;
   /** @type {Busy[]} */
   const clients = USERS.map(({ user, vhost, rate, pace }) => {
@@ -173,7 +177,8 @@ function slot(slotsAgo, length) {
   const idle = { clients: [], users: [], forwarded: none, unattributed: none, unattributed_to_users: none };
   const refused = slotsAgo === 3 ? 45 : 0;
   return {
-    age_seconds: slotsAgo * length + 30,
+    began_at: beganAt,
+    age_seconds: MINUTE + 30 - beganAt,
     seconds,
     sent: { messages: 252 * seconds + refused, bytes: sent, refused },
     received: { messages: 0, bytes: 0, refused: 0 },

@@ -59,7 +59,8 @@ pageTest("a dry run never says that a message was refused", async (visit, page) 
   await publish(listen, { client: "cam7", topic: "image", sizes: [100, 65_537] });
   await reportWhen(url, report => report.sent.hour.messages === 2 && report.oversized.length > 0 && isInTimeline(report, "cam7"));
   await visit.openReal(url);
-  await visit.has("main", "Dry run", "Over the limit in the last hour 1", "Busiest clients", "64.1 KiB");
+  await visit.has("main", "Dry run", "Busiest clients", "64.1 KiB");
+  assert.match((await visit.texts("#state")).join(), /Over the limit since \d\d:\d\d 1 /);
   await visit.go("/refusals");
   await visit.has("main", "forwarded in dry run");
   await visit.go("/limits");

@@ -47,7 +47,7 @@ pageTest("a chosen slot names its senders, also one that has left", async (visit
   await visit.has("#slot", "Users sensor 230 msg/s orders 12 msg/s");
   assert.equal((await visit.column("Busiest users", "User"))[0], "sensor");
   await visit.go("/overview?span=day");
-  await visit.has("#slot", "10:50, 3 h ago", "search reindex");
+  await visit.has("#slot", "10:40, 3 h ago", "search reindex");
   await page.selectOption("#way", "received");
   await visit.has("#slot", "0 B/s received", "Clients none");
 });
@@ -143,4 +143,22 @@ pageTest("a block, an ended dry run and an incomplete figure are each called by 
   await visit.go("/traffic?by=clients");
   await page.click("th >> text='Logins'");
   await visit.has("tbody tr:first-child", "sensor sensor-0783 ≥ 840 KiB", "amqp091 1 900");
+});
+
+pageTest("a period that the start has cut names the start, and slots have sizegate's times", async (visit, page) => {
+  const { report } = visit;
+  const slots = report.timeline.hour.slice(-3);
+  slots[0].began_at += 58;
+  Object.assign(report, { uptime_seconds: 92, started_at: slots[0].began_at, attention: [] });
+  report.timeline.hour = slots;
+  await page.clock.setSystemTime("2030-01-01T14:17:00Z");
+  await visit.open();
+  await visit.has("main", "Refused since 14:08", "no oversized message since 14:08.", "sizegate started at 14:08");
+  for (const [bar, minute] of ["14:08", "14:09", "14:10"].entries()) {
+    await page.locator("#slots .bar").nth(bar).click();
+    await visit.has("#slot strong", minute);
+  }
+  await visit.go("/refusals?details=user&name=orders");
+  await visit.has("dialog", "Logins 2 since 14:08", "Since 14:08 1,036,800 messages");
+  assert.doesNotMatch(await page.innerText("dialog") + await page.innerText("main"), /last (hour|day)/i);
 });

@@ -223,13 +223,17 @@ fn the_table_of_other_limits_says_if_a_reload_has_cut_it_short() {
         let (mut client, mut broker) = conversation.client(Version::V5, "c");
         client.send(sized_publish(Version::V5, 0, "t", 10_000));
         expect_quiet(&mut client, &mut broker);
-        assert!(top(&conversation.sidecar, "--once").contains("WOULD REFUSE\n"));
+        let text = top(&conversation.sidecar, "--once");
+        assert!(
+            text.contains("WOULD REFUSE, since ") && !text.contains("UTC, over"),
+            "{text}"
+        );
         std::fs::write(&file, "--dry-run\n").unwrap();
         conversation.sidecar.signal("HUP");
         conversation.sidecar.nth_line("limits reloaded", 1);
         let text = top(&conversation.sidecar, "--once");
         assert_eq!(
-            text.contains("WOULD REFUSE, over 4Ki since reload "),
+            text.contains(" UTC, over 4Ki since reload "),
             is_cut,
             "{text}"
         );

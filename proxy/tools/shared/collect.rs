@@ -129,7 +129,13 @@ pub(crate) fn full_report(
         }),
         timeline: observed
             .timeline
-            .map(|timeline| slots(timeline, observed.uptime.as_secs(), observed.clients.len())),
+            .as_ref()
+            .map(|timeline| slots(timeline, observed.clients.len())),
+        started_at: observed
+            .timeline
+            .as_ref()
+            .map(|timeline| timeline.clock.seconds_at(Duration::ZERO)),
+        has_earlier_sizes: observed.earlier_starts.is_some(),
         rules: observed.rules,
         unlisted_rules: observed.unlisted_rules,
         problems: observed.problems,

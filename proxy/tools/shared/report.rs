@@ -64,6 +64,12 @@ impl<T> Latest<T> {
     }
 }
 
+/// The least that each span covers, in seconds, once sizegate has run for so long.
+pub(crate) const SPAN_SECONDS: Latest<u64> = Latest {
+    hour: 3_600,
+    day: 86_400,
+};
+
 /// A client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientName {
@@ -243,6 +249,12 @@ pub(crate) struct FullReport {
     /// The rates of all clients together.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) now: Option<ByDirection<Rate>>,
+    /// When sizegate started, in seconds since 1970. None for snapshots, and up to 0.1.10.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) started_at: Option<u64>,
+    /// Whether the largest sizes include those of earlier starts.
+    #[serde(default)]
+    pub(crate) has_earlier_sizes: bool,
     /// The oldest slot comes first, and the current one last.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) timeline: Option<Latest<Vec<SlotReport>>>,

@@ -9,7 +9,7 @@ use super::collect::name;
 use super::marks::NO_USER;
 use super::report::{Count, Latest};
 use super::search::FoundBy;
-use crate::traffic::{Load, Loads, MOST_CLIENTS, Party, Slot, TimelineCopy};
+use crate::traffic::{BySpan, Load, Loads, MOST_CLIENTS, Party, Slot, TimelineCopy};
 
 /// The forwarded messages, as an average of about the last ten seconds.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -34,6 +34,8 @@ impl Rate {
 pub(crate) struct SlotReport {
     /// The time since it began.
     pub(crate) age_seconds: u64,
+    /// When it began, in seconds since 1970. None up to 0.1.10.
+    pub(crate) began_at: Option<u64>,
     /// Its length so far, rounded up, and at least 1.
     pub(crate) seconds: u64,
     pub(crate) sent: Count,
@@ -100,22 +102,15 @@ pub(crate) struct BusyReport {
 }
 
 /// `clients` is the number of listed clients.
-pub(super) fn slots(
-    timeline: TimelineCopy,
-    uptime_seconds: u64,
-    clients: usize,
-) -> Latest<Vec<SlotReport>> {
-    let begun_seconds = timeline.uptime.as_secs_f64().ceil() as u64;
-    Latest::of(timeline.slots, |slots: Vec<Slot>| {
-        slots
-            .into_iter()
-            .map(|it| slot(&it, uptime_seconds, begun_seconds, clients))
-            .collect()
+pub(super) fn slots(timeline: &TimelineCopy, clients: usize) -> Latest<Vec<SlotReport>> {
+    let BySpan { hour, day } = &timeline.slots;
+    Latest::of([hour, day], |slots: &Vec<Slot>| {
+        Vec::from_iter(slots.iter().map(|own| slot(own, timeline, clients)))
     })
 }
 
-fn slot(slot: &Slot, uptime_seconds: u64, begun_seconds: u64, clients: usize) -> SlotReport {
-    let age_seconds = uptime_seconds.saturating_sub(slot.began);
+fn slot(slot: &Slot, timeline: &TimelineCopy, clients: usize) -> SlotReport {
+    let age = timeline.uptime.saturating_sub(slot.began);
     // The counters are read one after the other, so their sums differ a little even if all clients have rows.
     let unknown = |known| match clients < MOST_CLIENTS {
         true => Loads::default(),
@@ -130,10 +125,9 @@ fn slot(slot: &Slot, uptime_seconds: u64, begun_seconds: u64, clients: usize) ->
         unattributed_to_users: *unknown(slot.busy.with_user).of(direction),
     });
     SlotReport {
-        age_seconds,
-        seconds: begun_seconds
-            .saturating_sub(slot.began)
-            .clamp(1, slot.seconds),
+        age_seconds: age.as_secs(),
+        began_at: Some(timeline.clock.seconds_at(slot.began)),
+        seconds: (age.min(slot.length).as_secs_f64().ceil() as u64).max(1),
         sent: Count::of(slot.totals.sent),
         received: Count::of(slot.totals.received),
         senders,

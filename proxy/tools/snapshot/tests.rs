@@ -19,8 +19,10 @@ impl Node {
     pub(crate) fn new(limits: &str) -> Self {
         let settings =
             gate::internal::SharedSettings::new(settings_of(&[], Some(limits.into())).unwrap());
+        let services = Arc::new(Services::for_settings(settings).unwrap());
+        services.traffic.set_time(std::time::UNIX_EPOCH);
         Self(Facts {
-            services: Arc::new(Services::for_settings(settings).unwrap()),
+            services,
             listen: vec!["127.0.0.1:1883".to_owned()],
         })
     }
@@ -165,7 +167,7 @@ fn the_newest_limits_are_edited_and_a_difference_is_a_warning() {
             "{screen}"
         );
         assert!(
-            screen.contains("the hour before each snapshot") && !screen.contains("last hour"),
+            screen.contains("from each start to its snapshot") && !screen.contains("last hour"),
             "{screen}"
         );
     }

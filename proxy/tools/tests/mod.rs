@@ -6,6 +6,7 @@ mod crowded_sites;
 mod mixed_sites;
 mod random_sites;
 mod restarts;
+mod times;
 
 use std::collections::HashMap;
 use std::sync::Arc;

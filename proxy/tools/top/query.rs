@@ -2,7 +2,7 @@
 
 use gate::Direction;
 
-use crate::tools::shared::report::Latest;
+use crate::tools::shared::report::{Latest, SPAN_SECONDS};
 use crate::traffic::Load;
 
 #[derive(Clone, Debug)]
@@ -55,6 +55,10 @@ pub(super) enum Span {
 }
 
 impl Span {
+    pub(super) fn seconds(self) -> u64 {
+        *self.of(&SPAN_SECONDS)
+    }
+
     pub(super) fn of<T>(self, latest: &Latest<T>) -> &T {
         match self {
             Self::Hour => &latest.hour,

@@ -74,9 +74,10 @@ fn a_limit_on_the_screen_is_short_and_can_be_typed() {
     }
 }
 
-#[test]
-fn once_has_the_released_sections_and_columns() {
+#[tokio::test(start_paused = true)]
+async fn once_has_the_released_sections_and_columns() {
     let mut site = TestSite::new("--max-message-size 1Ki");
+    site.skip(86_400).await;
     for vhost in ["a", "b"] {
         site.pass([vhost, "u", "c"], gate::Direction::ToBroker, "t", &[2_000]);
     }

@@ -1,7 +1,7 @@
 //! The traffic in each minute of the last hour, and in each 20 minutes of the last day, in about 1 MiB.
 //!
-//! Slots count from the start of the program. Their totals are differences of the metrics, so they are exact. Their
-//! names come from the rows of [`clients`](super::clients) and [`users`](super::users), and from the [`visitors`].
+//! Slots begin with the minutes of the clock, so the first one is shorter. Their totals are differences of the metrics,
+//! so they are exact. Their names come from the rows of [`clients`](super::clients) and [`users`](super::users), and from the [`visitors`].
 //! A refused message does not load its receiver, so names and rates count only forwarded ones.
 
 mod busy;
@@ -17,6 +17,7 @@ pub(crate) use busy::{Party, Ranking};
 pub(super) use visitors::{Visit, Visitors};
 
 use super::activity::LastSeconds;
+use super::clock::WallClock;
 use super::history::{Period, Sums};
 use super::{ByDirection, BySpan, Loads, Tally};
 
@@ -32,18 +33,18 @@ pub(super) struct Timeline {
 struct Track {
     /// The oldest first, without gaps.
     ended: VecDeque<Slot>,
-    /// The number of the current slot, from 0.
-    current: u64,
+    /// The uptime at the beginning of the current slot.
+    began: Duration,
     /// The messages before the current slot.
     before: Reading,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Slot {
-    /// The uptime at its beginning, in seconds.
-    pub(crate) began: u64,
+    /// The uptime at its beginning.
+    pub(crate) began: Duration,
     /// Its length once it has ended.
-    pub(crate) seconds: u64,
+    pub(crate) length: Duration,
     pub(crate) totals: ByDirection<Tally>,
     pub(crate) forwarded: Loads,
     pub(crate) busy: Rankings,
@@ -94,6 +95,7 @@ pub(crate) struct TimelineCopy {
     /// The time that `recent` covers, here and in each row.
     pub(crate) recent_time: Duration,
     pub(crate) uptime: Duration,
+    pub(crate) clock: WallClock,
 }
 
 impl Timeline {
@@ -101,15 +103,17 @@ impl Timeline {
     pub(super) fn end_second(
         &mut self,
         uptime: Duration,
+        clock: WallClock,
         all: Reading,
         end_slot: impl Fn(Period) -> Rankings,
     ) {
         self.seconds.push((uptime, all.forwarded()));
         for period in Period::ALL {
             let track = self.tracks.of_mut(period);
-            let number = uptime.as_secs() / slot_seconds(period);
-            if number > track.current {
-                track.begin(period, number, all, end_slot(period));
+            let began = uptime.saturating_sub(clock.part_of(slot_length(period), uptime));
+            if began > track.began {
+                let ending = track.current_slot(period, clock, all, end_slot(period));
+                track.begin(period, ending, began, all);
                 self.fit_names();
             }
         }
@@ -118,12 +122,13 @@ impl Timeline {
     pub(super) fn copy(
         &self,
         uptime: Duration,
+        clock: WallClock,
         all: Reading,
         busy: impl Fn(Period) -> Rankings,
     ) -> TimelineCopy {
         let slots = Period::ALL.map(|period| {
             let track = self.tracks.of(period);
-            let current = track.current_slot(period, all, busy(period));
+            let current = track.current_slot(period, clock, all, busy(period));
             Vec::from_iter(track.ended.iter().cloned().chain([current]))
         });
         let (then, earlier) = self.seconds.oldest();
@@ -132,6 +137,7 @@ impl Timeline {
             recent: all.forwarded().since(earlier),
             recent_time: uptime.saturating_sub(then),
             uptime,
+            clock,
         }
     }
 
@@ -156,19 +162,27 @@ impl Timeline {
 }
 
 impl Track {
-    /// Ends the current slot, and begins the one with this number.
-    fn begin(&mut self, period: Period, number: u64, all: Reading, busy: Rankings) {
-        let first = (number + 1).saturating_sub(slot_count(period));
-        self.ended.push_back(self.current_slot(period, all, busy));
-        self.ended.retain(|slot| slot.began >= first * slot.seconds);
+    /// Keeps the slot that ends, and begins the next one at this uptime.
+    fn begin(&mut self, period: Period, ending: Slot, began: Duration, all: Reading) {
+        let length = slot_length(period);
+        let kept = slot_count(period) - 1;
         // A suspended process has missed some slots.
-        let missed = first.max(self.current + 1)..number;
-        self.ended.extend(missed.map(|it| Slot::empty(period, it)));
-        self.current = number;
+        let gap = began.saturating_sub(ending.began + ending.length);
+        let missed = (gap.as_secs() / length.as_secs()).min(kept.into()) as u32;
+
+        self.ended.push_back(ending);
+        self.ended.extend((1..=missed).rev().map(|before| Slot {
+            began: began - length * before,
+            length,
+            ..Slot::default()
+        }));
+        self.ended
+            .drain(..self.ended.len().saturating_sub(kept as usize));
+        self.began = began;
         self.before = all;
     }
 
-    fn current_slot(&self, period: Period, all: Reading, busy: Rankings) -> Slot {
+    fn current_slot(&self, period: Period, clock: WallClock, all: Reading, busy: Rankings) -> Slot {
         let [sent, received] = all.sums;
         let [sent_before, received_before] = self.before.sums;
         let tally = |sums: Sums| Tally {
@@ -176,38 +190,30 @@ impl Track {
             bytes: sums.bytes,
             over_limit: sums.refused,
         };
+
+        let whole = slot_length(period);
         Slot {
+            began: self.began,
+            length: whole - clock.part_of(whole, self.began),
             totals: ByDirection {
                 sent: tally(sent - sent_before),
                 received: tally(received - received_before),
             },
             forwarded: all.forwarded().since(self.before.forwarded()),
             busy,
-            ..Slot::empty(period, self.current)
         }
     }
 }
 
-impl Slot {
-    fn empty(period: Period, number: u64) -> Self {
-        let seconds = slot_seconds(period);
-        Self {
-            began: number * seconds,
-            seconds,
-            ..Self::default()
-        }
-    }
-}
-
-fn slot_seconds(period: Period) -> u64 {
+fn slot_length(period: Period) -> Duration {
     match period {
-        Period::Hour => 60,
-        Period::Day => 20 * 60,
+        Period::Hour => Duration::from_secs(60),
+        Period::Day => Duration::from_secs(20 * 60),
     }
 }
 
 /// The current slot counts too.
-fn slot_count(period: Period) -> u64 {
+fn slot_count(period: Period) -> u32 {
     match period {
         Period::Hour => 60,
         Period::Day => 72,

@@ -91,11 +91,20 @@ proptest! {
             prop::sample::select(&Direction::ALL[..]),
             1..10_000_u64,
         ), 1..300),
+        first_start in 1_800_000_000..1_800_086_400_u64,
+        restart_before in 0..300_usize,
     ) {
-        let (mut list, mut second) = (Vec::new(), 0);
+        let limits = "--max-message-size 9000\n--max-receive-size 9000";
+        let (mut list, mut start, mut second) = (Vec::new(), first_start, first_start);
         let report = on_paused_clock(async {
-            let mut site = TestSite::new("--max-message-size 9000\n--max-receive-size 9000");
-            for (pause, client, direction, size) in events {
+            let mut site = TestSite::new(limits);
+            site.set_time(start);
+            for (number, (pause, client, direction, size)) in events.into_iter().enumerate() {
+                if number == restart_before {
+                    start = second;
+                    site.restart(limits, start);
+                    list.clear();
+                }
                 site.skip(pause).await;
                 second += pause;
                 let (user, client) = (format!("u{}", client % 9), format!("c{client}"));
@@ -104,16 +113,34 @@ proptest! {
             }
             json!(site.report())
         });
+        prop_assert_eq!(&report["started_at"], start);
         for (span, length, most) in [("hour", 60, 60), ("day", 1_200, 72)] {
             let slots = report["timeline"][span].as_array().unwrap();
-            prop_assert_eq!(slots.len() as u64, (second / length + 1).min(most));
+            prop_assert_eq!(slots.len() as u64, (second / length - start / length + 1).min(most));
             for (slot, number) in slots.iter().rev().zip((0..=second / length).rev()) {
-                let age = second - number * length;
-                prop_assert_eq!(json!([slot["age_seconds"], slot["seconds"]]), json!([age, age.clamp(1, length)]));
+                let began = start.max(number * length);
+                let seconds = second.min((number + 1) * length) - began;
+                prop_assert_eq!(json!([slot["began_at"], slot["age_seconds"], slot["seconds"]]), json!([began, second - began, seconds.max(1)]));
                 assert_slot_holds(slot, &Vec::from_iter(list.iter().filter(|it| it.second / length == number)));
             }
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn seconds_and_slots_follow_a_clock_that_is_set() {
+    let mut site = TestSite::new("");
+    site.skip(10).await;
+    site.set_time(6_050);
+    site.skip(10).await;
+    site.send("u", "c", "t", 100);
+    tokio::time::advance(Duration::from_millis(300)).await;
+
+    let rest = site.node.0.services.traffic().rest_of_second();
+    assert_eq!(rest, Duration::from_millis(700));
+    let slots = site.report().timeline.unwrap().hour;
+    let slots = Vec::from_iter(slots.iter().map(|slot| (slot.began_at, slot.sent.messages)));
+    assert_eq!(slots, [(Some(6_040), 0), (Some(6_060), 1)]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -249,13 +276,16 @@ fn a_full_timeline_stays_in_its_memory_and_cuts_only_long_names() {
         let minutes = (0..1_500).step_by(20).chain(1_500..1_570);
         let allocated = allocation_counter::measure(|| {
             for minute in minutes {
-                timeline.end_second(Duration::from_secs(minute * 60), Default::default(), |_| {
-                    Rankings {
+                timeline.end_second(
+                    Duration::from_secs(minute * 60),
+                    WallClock::default(),
+                    Default::default(),
+                    |_| Rankings {
                         users: ranking(Party::User(name.clone())),
                         clients: ranking(Party::client(&key, peer)),
                         ..Rankings::default()
-                    }
-                });
+                    },
+                );
             }
         });
         assert!(allocated.bytes_current < 910 << 10, "{allocated:?}");

@@ -7,7 +7,7 @@ import { note, quiet, tag } from "./dom.js";
 import { isFiltered } from "./filter.js";
 import { cellOf } from "./table.js";
 import { nameLink, view } from "./view.js";
-import { ago, byteRate, bytes, capitalized, count, counted, limitText, listed, messageRate, sizeBeside } from "./words.js";
+import { ago, byteRate, bytes, capitalized, count, counted, limitText, listed, messageRate, period, sizeBeside } from "./words.js";
 
 /** @type {Column<{age_seconds?: number}>} */
 export const WHEN = {
@@ -145,7 +145,7 @@ export function groupColumns(report, way = view.way) {
     },
     logins: {
       heading: "Logins",
-      meaning: "Its logins in the last hour. Sort by them to find a reconnect loop.",
+      meaning: `Its logins ${period(report, "hour")}. Sort by them to find a reconnect loop.`,
       value: row => row.logins ?? -1,
       cell: row => row.logins === undefined ? "–" : [atLeast(row.logins_is_lower_bound), count(row.logins)],
     },
@@ -163,18 +163,18 @@ export function groupColumns(report, way = view.way) {
     },
     peakPace: {
       heading: "Peak msg/s",
-      meaning: `The most messages in one second of the last ${span}. Choose a --rate above it.`,
+      meaning: `The most messages in one second ${period(report, span)}. Choose a --rate above it.`,
       value: row => row[way].peak_messages_per_second?.[span] ?? -1,
       cell: ({ [way]: { peak_messages_per_second: most } }) => most ? count(most[span]) : "–",
     },
     messages: bounded({
       heading: "Messages",
-      meaning: `The messages ${way} in the last ${span}, including those over their limit.`,
+      meaning: `The messages ${way} ${period(report, span)}, including those over their limit.`,
       value: row => row[way][span].messages,
     }),
     volume: bounded({
       heading: capitalized(way),
-      meaning: `The bytes ${way} in the last ${span}, including messages over their limit.`,
+      meaning: `The bytes ${way} ${period(report, span)}, including messages over their limit.`,
       value: row => row[way][span].bytes,
       cell: row => bytes(row[way][span].bytes),
     }),
@@ -182,7 +182,7 @@ export function groupColumns(report, way = view.way) {
     share: ofPeak(SHARE),
     over: bounded({
       heading: overHeading(report),
-      meaning: `The messages ${report.dry_run ? "over their limit" : "that sizegate has refused"} in the last ${span}.`,
+      meaning: `The messages ${report.dry_run ? "over their limit" : "that sizegate has refused"} ${period(report, span)}.`,
       value: over,
       cell: row => overCell(over(row)),
     }),
@@ -191,15 +191,15 @@ export function groupColumns(report, way = view.way) {
 
 /**
  * The sums of the rows that the filter has kept.
- * @type {(rows: Group[]) => Content}
+ * @type {(report: Report, rows: Group[]) => Content}
  */
-export function totalOf(rows) {
+export function totalOf(report, rows) {
   const { way, span } = view;
   /** @param {(traffic: Group["sent"]) => number} figure */
   const sum = figure => rows.reduce((total, row) => total + figure(row[way]), 0);
   const bound = rows.some(row => row.is_lower_bound[span]) ? "at least " : "";
   return isFiltered() && rows.length > 0 && note(`Total of these rows: ${bound}${bytes(sum(traffic => traffic[span].bytes))} ${way} in `
-    + `${counted(sum(traffic => traffic[span].messages), "message")} in the last ${span}. `
+    + `${counted(sum(traffic => traffic[span].messages), "message")} ${period(report, span)}. `
     + `Their rate is now ${byteRate(sum(traffic => traffic.bytes_per_second))}.`);
 }
 

@@ -9,7 +9,7 @@ import { RULE_FACTS } from "./limits.js";
 import { problemTable, refusalTable } from "./refusals.js";
 import { cellOf, table } from "./table.js";
 import { nameLink, view } from "./view.js";
-import { ago, byteRate, bytes, capitalized, count, counted, limitText, messageRate, sizeBeside } from "./words.js";
+import { ago, byteRate, bytes, capitalized, count, counted, isCut, limitText, messageRate, period, sizeBeside } from "./words.js";
 
 const MAX_DETAIL_ROWS = 5;
 
@@ -32,7 +32,7 @@ function userDetails(report) {
   const user = report.by_user.find(row => row.name === view.name);
   if (!user) return withoutRow(report, row => row.user === view.name);
   return [
-    factList({ "Vhosts": user.vhosts.join(", "), "From": user.from, ...loginFacts(user) }),
+    factList({ "Vhosts": user.vhosts.join(", "), "From": user.from, ...loginFacts(report, user) }),
     groupDetails(report, user),
     memberPart(report, "client", report.by_client.filter(row => row.user === user.user), view.way),
   ];
@@ -49,7 +49,7 @@ function clientDetails(report) {
   return [
     factList({
       "User": user && nameLink("user", user), "Client id": client?.client, "Vhost": view.vhost, "From": client?.from ?? trace?.peer,
-      ...client && loginFacts(client),
+      ...client && loginFacts(report, client),
     }),
     client ? groupDetails(report, client) : withoutRow(report, isThis),
   ];
@@ -95,7 +95,7 @@ const withoutRow = (report, isItsRefusal) => [
 /** @type {(report: Report, group: Group) => Content} */
 const groupDetails = (report, group) => [
   group.is_lower_bound.day && note("A table was full, so these figures may be too low."),
-  tag("div", { class: "pair even" }, wayPart(group, "sent"), wayPart(group, "received")),
+  tag("div", { class: "pair even" }, wayPart(report, group, "sent"), wayPart(report, group, "received")),
   refusalPart(report, rowsAt(report.oversized, group.refusals)),
   !group.refusals && group.sent.day.refused + group.received.day.refused > 0
     && tag("p", { class: "alarm" }, "But some of its messages were over their limit, as the counts above show. The log has them."),
@@ -106,10 +106,11 @@ const groupDetails = (report, group) => [
 ];
 
 /**
+ * @param {Report} report
  * @param {Group} group
  * @param {Way} way
  */
-function wayPart(group, way) {
+function wayPart(report, group, way) {
   const traffic = group[way];
   /** @param {Span} span */
   const sums = span => {
@@ -122,16 +123,19 @@ function wayPart(group, way) {
     ...peakFacts(traffic),
     "Its address": traffic.largest_address,
     "Now": `${byteRate(traffic.bytes_per_second)}, ${messageRate(traffic.messages_per_second)} msg/s`,
-    "Last hour": sums("hour"),
-    "Last day": sums("day"),
+    "Last hour": !isCut(report, "hour") && sums("hour"),
+    [isCut(report, "day") ? capitalized(period(report, "day")) : "Last day"]: sums("day"),
   }));
 }
 
-/** @param {Group} group */
-const loginFacts = group => ({
+/**
+ * @param {Report} report
+ * @param {Group} group
+ */
+const loginFacts = (report, group) => ({
   "Protocol": group.protocol,
   "Connections": group.connections !== undefined && `${count(group.connections)} open`,
-  "Logins": group.logins !== undefined && [atLeast(group.logins_is_lower_bound), `${count(group.logins)} in the last hour`],
+  "Logins": group.logins !== undefined && [atLeast(group.logins_is_lower_bound), `${count(group.logins)} ${period(report, "hour")}`],
 });
 
 /** @param {Peak} peak */
@@ -146,7 +150,7 @@ const peakFacts = peak => ({
 });
 
 /** @type {(report: Report, rows: Oversized[]) => Content} */
-const refusalPart = (report, rows) => detailPart("Over the limit in the last hour",
+const refusalPart = (report, rows) => detailPart(`Over the limit ${period(report, "hour")}`,
   refusalTable(report, "Its refusals", rows, MAX_DETAIL_ROWS) ?? note("None is listed."),
   report.unlisted_oversized > 0 && note("The list of these messages is full, so some may be missing. Search the log for them."));
 

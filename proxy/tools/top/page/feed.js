@@ -6,8 +6,6 @@ const POLL_SECONDS = 2;
 const STALE_SECONDS = 10;
 /** A stalled request is given up after this time, so that the next one can get through. */
 const REQUEST_SECONDS = 15;
-/** A slow answer shifts the calculated start of sizegate by less than this. */
-const JITTER_SECONDS = 5;
 const NO_ANSWER = "sizegate does not answer.";
 
 export const currentTime = () => Date.now() / 1000;
@@ -16,8 +14,6 @@ export class Feed {
   /** @type {Report | undefined} */
   report;
   answeredAt = 0;
-  /** The start of sizegate on the browser's clock. */
-  startedAt = 0;
   isPaused = false;
   #failure = "";
   #waitingSince = 0;
@@ -68,8 +64,6 @@ export class Feed {
       this.report = report;
       this.answeredAt = currentTime();
       this.#waitingSince = this.answeredAt;
-      const start = this.answeredAt - report.uptime_seconds;
-      if (Math.abs(start - this.startedAt) > JITTER_SECONDS) this.startedAt = start;
     }
     this.#timer = setTimeout(() => this.#poll(), POLL_SECONDS * 1000);
     this.#onAnswer();

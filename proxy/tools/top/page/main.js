@@ -36,7 +36,7 @@ function draw() {
   drawTabs(matches);
   if (!report || !matches) return;
   for (const tab of TABS) byId(`${tab}-tab`).hidden = tab !== view.tab;
-  DRAW_TAB[view.tab](report, matches, feed.startedAt);
+  DRAW_TAB[view.tab](report, matches);
   drawAbout(report);
   drawDetails(report);
 }

@@ -9,7 +9,7 @@ import { isFiltered, nothing, rowsAt } from "./filter.js";
 import { shortened, table } from "./table.js";
 import { drawTimeline } from "./timeline.js";
 import { link, view } from "./view.js";
-import { ago, byteRate, capitalized, count, counted, limitText, messageRate, sizeBeside } from "./words.js";
+import { ago, byteRate, capitalized, count, counted, limitText, messageRate, period, sizeBeside } from "./words.js";
 
 /** So many rows fit the first screen of a laptop. */
 const MAX_ATTENTION = 5;
@@ -18,9 +18,8 @@ const MAX_BUSIEST = 8;
 /**
  * @param {Report} report
  * @param {Matches} matches
- * @param {number} startedAt
  */
-export function drawOverview(report, matches, startedAt) {
+export function drawOverview(report, matches) {
   const isSilent = report.sent.day.messages + report.received.day.messages === 0;
   render("state", stateCards(report));
   render("attention", attentionList(report, matches.attention));
@@ -28,11 +27,11 @@ export function drawOverview(report, matches, startedAt) {
   byId("timeline").hidden = isSilent;
   byId("busiest").hidden = isSilent;
   if (isSilent) {
-    render("silence", report.by_user.length ? "No messages in the last day" : "No messages yet");
+    render("silence", report.by_user.length ? `No messages ${period(report, "day")}` : "No messages yet");
     render("listeners", joined(report.listen.map(address => tag("code", {}, address)), " or "));
     return;
   }
-  drawTimeline(report, matches, startedAt);
+  drawTimeline(report, matches);
   render("busiest",
     report.has_users && busiestCard(report, "user", matches.users),
     (!report.has_users || (isFiltered() && matches.clients.length > 0)) && busiestCard(report, "client", matches.clients));
@@ -61,7 +60,7 @@ function stateCards(report) {
     figure("Clients", count(report.connections), troubles ? tag("strong", { class: "alarm" }, troubles) : broker),
     figure(`${capitalized(way)} now`, byteRate(report.now[way].bytes_per_second),
       `${messageRate(report.now[way].messages_per_second)} msg/s`),
-    figure(`${overHeading(report)} in the last ${span}`, count(over), `of ${counted(messages, "message")}`, over ? "alarm" : ""),
+    figure(`${overHeading(report)} ${period(report, span)}`, count(over), `of ${counted(messages, "message")}`, over ? "alarm" : ""),
   ];
 }
 
@@ -76,7 +75,7 @@ function attentionList(report, items) {
   if (!report.attention.length) {
     return [
       tag("p", { class: "good" }, tag("strong", {}, "Nothing needs attention.")),
-      note("sizegate knows of no problem, and has seen no oversized message in the last hour."),
+      note(`sizegate knows of no problem, and has seen no oversized message ${period(report, "hour")}.`),
     ];
   }
   const { shown, toggle } = shortened("Attention", items, attentionKey, MAX_ATTENTION);
@@ -117,7 +116,7 @@ function busiestCard(report, kind, groups) {
   const label = `Busiest ${kind}s`;
   /** @param {Group} row */
   const forwarded = row => row[way][span][measure] - row[way].denied[span][measure];
-  return card(titled(label, quiet("Choose a name for its details.")), totalOf(groups), table({
+  return card(titled(label, quiet("Choose a name for its details.")), totalOf(report, groups), table({
     label,
     // This order decides among those that are idle now.
     rows: [...groups].sort((one, other) => forwarded(other) - forwarded(one)),

@@ -8,7 +8,7 @@ import { card, note, quiet, render, tag, titled } from "./dom.js";
 import { nothing } from "./filter.js";
 import { table } from "./table.js";
 import { nameLink } from "./view.js";
-import { counted } from "./words.js";
+import { counted, period } from "./words.js";
 
 /**
  * @param {Report} report
@@ -31,7 +31,7 @@ export function drawRefusals(report, matches) {
         },
         {
           heading: "Messages",
-          meaning: "Its messages over their limit in the last hour, including those that the list below lacks.",
+          meaning: `Its messages over their limit ${period(report, "hour")}, including those that the list below lacks.`,
           value: item => item.count,
           cell: item => tag("strong", { class: item.severity }, item.summary),
         },
@@ -40,7 +40,7 @@ export function drawRefusals(report, matches) {
       sortBy: "Messages",
       most: 8,
     })),
-    card(titled("Over the limit in the last hour", unlisted),
+    card(titled(`Over the limit ${period(report, "hour")}`, unlisted),
       refusalTable(report, "Refusals", matches.oversized) ?? nothing("sizegate has seen no such message.", report.no_match_notes)));
 }
 

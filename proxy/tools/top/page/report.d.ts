@@ -13,6 +13,8 @@ export interface Report extends Record<Way, Totals> {
   version: string;
   listen: string[];
   uptime_seconds: number;
+  started_at: number;
+  has_earlier_sizes: boolean;
   covered_seconds: Record<Span, number>;
   reload_age_seconds: number | null;
   connections: number;
@@ -141,6 +143,7 @@ export interface Problem {
 }
 
 export interface Slot extends Record<Way, Count>, Record<"senders" | "receivers", BusyLists> {
+  began_at: number;
   age_seconds: number;
   seconds: number;
 }

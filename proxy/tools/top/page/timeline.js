@@ -23,19 +23,17 @@ let series = [undefined, undefined, undefined, undefined];
 /**
  * @param {Report} report
  * @param {Matches} matches
- * @param {number} startedAt
  */
-export function drawTimeline(report, matches, startedAt) {
-  const bars = barsOf(report, matches, startedAt);
+export function drawTimeline(report, matches) {
+  const bars = barsOf(report, matches);
   if (!bars.length) return;
-  const length = SLOT_SECONDS[view.span];
   const peak = bars.reduce((most, bar) => bar.weight >= most.weight ? bar : most);
-  const chosen = bars.find(bar => Number(view.at) >= bar.start && Number(view.at) < bar.start + length) ?? peak;
+  const chosen = bars.find(bar => Number(view.at) >= bar.start && Number(view.at) < bar.end) ?? peak;
   const index = bars.indexOf(chosen);
   /** @param {number} at */
   const pick = at => {
     const bar = bars[Math.max(0, Math.min(bars.length - 1, at))];
-    choose({ at: String(Math.round(bar.start + length / 2)) });
+    choose({ at: String(Math.floor((bar.start + bar.end) / 2)) });
   };
 
   assignSeries(bars);
@@ -62,10 +60,10 @@ export function drawTimeline(report, matches, startedAt) {
  * The slots in the chosen period, direction and measure.
  * @param {Report} report
  * @param {Matches} matches
- * @param {number} startedAt
  */
-function barsOf(report, matches, startedAt) {
+function barsOf(report, matches) {
   const { way, measure } = view;
+  const length = SLOT_SECONDS[view.span];
   /** @param {Busy[]} names */
   const busiest = names => [...names].sort((one, other) => other[measure] - one[measure]).slice(0, MAX_NAMES);
   return report.timeline[view.span].map(slot => {
@@ -73,7 +71,9 @@ function barsOf(report, matches, startedAt) {
     const { users, clients } = matches.inSlot(lists);
     const parts = report.has_users ? users : clients;
     return {
-      start: startedAt + report.uptime_seconds - slot.age_seconds,
+      start: slot.began_at,
+      // The first slot begins with sizegate, and the others with a minute of the clock.
+      end: slot.began_at - slot.began_at % length + length,
       age: slot.age_seconds,
       seconds: slot.seconds,
       total: lists.forwarded[measure],

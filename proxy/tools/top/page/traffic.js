@@ -8,7 +8,7 @@ import { card, note, quiet, render, tag, titled } from "./dom.js";
 import { nothing } from "./filter.js";
 import { table } from "./table.js";
 import { link, view } from "./view.js";
-import { capitalized, count, listed } from "./words.js";
+import { capitalized, count, listed, period } from "./words.js";
 
 /** With all rows of a full table, typing into the filter would lag. */
 const MAX_TRAFFIC_ROWS = 100;
@@ -47,7 +47,7 @@ function groupTable(report, kind, rows) {
   const columns = groupColumns(report);
   const { from, now, pace, peakPace, messages, volume, largest, share, over, protocol, connections, logins } = columns;
   return [
-    totalOf(rows),
+    totalOf(report, rows),
     table({
       label: `${capitalized(kind)}s`,
       rows,
@@ -102,7 +102,8 @@ function addressTable(report, rows) {
  * @param {Message[]} rows
  */
 function largestTable(report, rows) {
-  return [note("These are the largest messages of the last day, in both directions."), table({
+  const covered = report.has_earlier_sizes ? "in the last day" : period(report, "day");
+  return [note(`These are the largest messages ${covered}, in both directions.`), table({
     label: "Largest messages",
     rows,
     key: row => [row.name, row.vhost, row.address, row.direction, row.size],

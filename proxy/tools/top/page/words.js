@@ -1,5 +1,8 @@
 // Numbers, sizes and times as text.
 
+/** @import { Report, Span } from "./report.js" */
+
+const SPAN_SECONDS = { hour: 3600, day: 86_400 };
 const NUMBER = new Intl.NumberFormat("en");
 const BINARY_UNITS = [" bytes", " KiB", " MiB", " GiB", " TiB", " PiB", " EiB"];
 const DECIMAL_UNITS = [" bytes", " kB", " MB", " GB", " TB", " PB", " EB"];
@@ -76,6 +79,18 @@ export const timeOfDay = time => new Date(time * 1000).toTimeString().slice(0, 8
 
 /** @param {number} time in seconds since 1970 */
 export const minuteOfDay = time => timeOfDay(time).slice(0, 5);
+
+/**
+ * The time that the counts of a span cover, as part of a sentence.
+ * @type {(report: Report, span: Span) => string}
+ */
+export const period = (report, span) => isCut(report, span) ? `since ${minuteOfDay(report.started_at)}` : `in the last ${span}`;
+
+/**
+ * Whether sizegate has started within a span.
+ * @type {(report: Report, span: Span) => boolean}
+ */
+export const isCut = (report, span) => report.uptime_seconds < SPAN_SECONDS[span];
 
 /** @param {string[]} names */
 export const listed = names => names.slice(0, 5).join(", ") + (names.length > 5 ? ", …" : "");

@@ -114,9 +114,10 @@ impl Details<'_> {
             .map(|open| counted(open as usize, "connection"));
         let logins = group.logins.map(|logins| {
             format!(
-                "{}{} in the last hour",
+                "{}{} {}",
                 bound(group.logins_is_lower_bound),
-                counted(logins as usize, "login")
+                counted(logins as usize, "login"),
+                self.scope.within_hour()
             )
         });
         let origin = [&group.from, &group.protocol]
@@ -176,10 +177,14 @@ impl Details<'_> {
             let peak = way
                 .peak_messages_per_second
                 .map(|peaks| format!(", peak {} msg/s", count(*span.of(&peaks))));
-            self.sheet.field(
-                label,
-                &(sums(span.of(&way.traffic.latest)) + &peak.unwrap_or_default()),
-            );
+            let text = sums(span.of(&way.traffic.latest)) + &peak.unwrap_or_default();
+            if self.scope.is_cut(span) {
+                // A longer span would repeat these figures.
+                return self
+                    .sheet
+                    .field("In all", &format!("{text}; {}", self.scope.covered(span)));
+            }
+            self.sheet.field(label, &text);
         }
     }
 

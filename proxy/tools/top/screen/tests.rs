@@ -183,7 +183,7 @@ fn each_order_puts_its_leader_first_and_shows_its_column() {
         ("r", ["> archive", "RECEIVED▾"]),
         ("n", ["> archive shop 2Ki/s", "received now"]),
         ("x", ["> sensor", "OVER▾"]),
-        ("%d↓", ["> uploader", "last day"]),
+        ("%d↓", ["> uploader", "h hour"]),
     ] {
         desk.expect(keys, &parts);
     }
@@ -315,7 +315,10 @@ fn the_details_of_a_client_explain_its_vanished_message() {
     );
     desk.expect("\x1b", &["Filter: 0777"]);
     desk.expect("/0001\n", &["!refused"]);
-    desk.expect("\n", &["Client id sensor-0001", "last hour: none listed"]);
+    desk.expect(
+        "\n",
+        &["Client id sensor-0001", "since 00:00 UTC: none listed"],
+    );
 }
 
 #[test]
@@ -430,7 +433,7 @@ fn the_new_parts_are_unavailable_from_an_older_sizegate() {
         "3",
         &[
             "rates are unavailable",
-            "last hour USER",
+            "since 00:00 UTC USER",
             "> search",
             "!NOW",
         ],

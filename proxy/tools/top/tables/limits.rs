@@ -113,8 +113,12 @@ pub(crate) fn largest<'a>(scope: &Scope<'a>) -> Listing<'a> {
         )
     });
 
+    let covered = match scope.full.has_earlier_sizes {
+        true => scope.whole(Span::Day),
+        false => scope.covered(Span::Day),
+    };
     Listing {
-        title: format!("LARGEST MESSAGES, {}", scope.covered(Span::Day)),
+        title: format!("LARGEST MESSAGES, {covered}"),
         printed: vec![SIZE, LIMIT, AGO, VHOST, CLIENT, FROM, DIRECTION, ADDRESS],
         shown: vec![
             (CLIENT, 0),
@@ -179,6 +183,10 @@ pub(crate) fn other_limits<'a>(scope: &Scope<'a>) -> Listing<'a> {
     let mut title = format!("WHAT ANOTHER {flag} WOULD REFUSE");
     if !full.sources.is_empty() {
         title += ", before each snapshot";
+    } else if scope.is_cut(Span::Hour) {
+        title += &format!(", {}", scope.since_start());
+    } else if scope.is_cut(Span::Day) {
+        title += &format!(", DAY {}", scope.since_start());
     }
     // Unless the numbers are exact, they need the verdicts under the default in force, which a reload forgets.
     let covered = full.report.covered_seconds.day;

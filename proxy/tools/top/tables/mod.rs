@@ -8,7 +8,7 @@ pub(super) mod timeline;
 pub(super) mod traffic;
 
 use std::collections::HashSet;
-use std::time::SystemTime;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use super::columns::VHOST;
 use super::filter::Filter;
@@ -148,12 +148,49 @@ impl Scope<'_> {
 
     /// The time that a table covers. For a snapshot, it ends when that was taken.
     pub(super) fn covered(&self, span: Span) -> String {
+        match self.is_cut(span) {
+            true => self.since_start(),
+            false => self.whole(span),
+        }
+    }
+
+    /// Whether sizegate has started within a span, so that its counts cover less.
+    pub(super) fn is_cut(&self, span: Span) -> bool {
+        self.full.report.uptime_seconds < span.seconds()
+    }
+
+    /// The period of the logins, as part of a sentence.
+    pub(super) fn within_hour(&self) -> String {
+        match self.is_cut(Span::Hour) {
+            true => self.since_start(),
+            false => "in the last hour".to_owned(),
+        }
+    }
+
+    fn since_start(&self) -> String {
+        if !self.full.sources.is_empty() {
+            return self.covered_entirely().to_owned();
+        }
+        let estimate = self.seconds_before(self.full.report.uptime_seconds);
+        format!(
+            "since {} UTC",
+            time_of_day(self.full.started_at.unwrap_or(estimate))
+        )
+    }
+
+    fn whole(&self, span: Span) -> String {
         let span = if span == Span::Hour { "hour" } else { "day" };
         match self.full.sources.len() {
             0 => format!("last {span}"),
             1 => format!("the {span} before the snapshot"),
             _ => format!("the {span} before each snapshot"),
         }
+    }
+
+    /// The seconds since 1970 at some time before the report. An older sizegate sends only ages.
+    fn seconds_before(&self, age_seconds: u64) -> u64 {
+        let taken = self.taken.duration_since(UNIX_EPOCH).unwrap_or_default();
+        taken.as_secs().saturating_sub(age_seconds)
     }
 
     /// The time that a table covers if it forgets nothing.
@@ -223,6 +260,11 @@ pub(super) fn headline(full: &FullReport) -> String {
 pub(super) fn blocked(full: &FullReport) -> Option<String> {
     let reason = full.blocked_reason.as_ref()?;
     Some(format!("{}: {}", ProblemKind::Blocked, printable(reason)))
+}
+
+/// The hour and the minute of some seconds since 1970, in UTC as in the log.
+fn time_of_day(seconds: u64) -> String {
+    format!("{:02}:{:02}", seconds / 3_600 % 24, seconds / 60 % 60)
 }
 
 /// The mark before a figure that may be too low.

@@ -1,11 +1,10 @@
 //! The tables of the timeline: its slots, and who was busy in one of them.
 
 use std::cmp::Reverse;
-use std::time::{Duration, UNIX_EPOCH};
 
 use gate::Direction;
 
-use super::{Listing, Row, Scope, Subject, Tone, bound, byte_rate, message_rate};
+use super::{Listing, Row, Scope, Subject, Tone, bound, byte_rate, message_rate, time_of_day};
 use crate::tools::shared::marks::NO_USER;
 use crate::tools::shared::text::count;
 use crate::tools::shared::timeline::{BusyLists, BusyReport, SlotReport};
@@ -55,11 +54,10 @@ pub(crate) fn slots<'a>(scope: &Scope<'a>) -> Listing<'a> {
         });
         let cells = cells.into_iter().chain(unknown);
 
-        let began = scope
-            .full
-            .report
-            .uptime_seconds
-            .saturating_sub(slot.age_seconds);
+        let uptime = scope.full.report.uptime_seconds;
+        let began = slot
+            .began_at
+            .unwrap_or(uptime.saturating_sub(slot.age_seconds));
         let is_kept = scope.filter.is_empty() || !users.is_empty() || !clients.is_empty();
         is_kept.then(|| Row::new(began, Subject::Slot(slot), Tone::of(total.refused), cells))
     });
@@ -206,12 +204,10 @@ pub(crate) fn ago(slot: &SlotReport) -> String {
 
 /// The time of day at which a slot began, in UTC as in the log.
 pub(crate) fn clock(scope: &Scope<'_>, slot: &SlotReport) -> String {
-    let now = scope.taken.duration_since(UNIX_EPOCH).unwrap_or_default();
-    let minutes = now
-        .saturating_sub(Duration::from_secs(slot.age_seconds))
-        .as_secs()
-        / 60;
-    format!("{:02}:{:02}", minutes / 60 % 24, minutes % 60)
+    time_of_day(
+        slot.began_at
+            .unwrap_or(scope.seconds_before(slot.age_seconds)),
+    )
 }
 
 /// A slot knows this many of the busiest by each measure.

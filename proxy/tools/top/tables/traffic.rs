@@ -44,7 +44,7 @@ fn groups<'a>(scope: &Scope<'a>, heading: Heading, groups: &[&'a GroupReport]) -
         Sort::Messages => (MESSAGES, "messages".to_owned()),
         Sort::PerSecond => (PER_SECOND, "messages a second".to_owned()),
         Sort::OverLimit => (OVER, "messages over their limit".to_owned()),
-        Sort::Logins => (LOGINS, "logins in the last hour".to_owned()),
+        Sort::Logins => (LOGINS, format!("logins {}", scope.within_hour())),
         Sort::Connections => (CONNECTIONS, "open connections".to_owned()),
         Sort::Largest => (LARGEST, "largest message".to_owned()),
         Sort::Share => (SHARE, format!("share of the limit for messages {verb}")),
