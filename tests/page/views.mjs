@@ -57,7 +57,7 @@ pageTest("traffic, refusals and problems have tabs", async (visit, page) => {
   visit.report.by_user[3].sent.largest_is_earlier.hour = true;
   await visit.open();
   await page.click("#tabs >> text=Traffic");
-  await visit.has("tr", "camera 2.1 GiB 3,600 610 KiB/s 1 2 1.5 MiB 38 % of 4 MiB 0 iot 30 clients", "8 16 – limit 1 MiB");
+  await visit.has("tr", "camera 2.1 GiB 3,600 610 KiB/s 1 2 1.5 MiB 38 % of 4 MiB 0 iot 30 clients", "8 16 4 KiB limit 1 MiB");
   await page.selectOption("#span", "day");
   await visit.has("tr", "camera 50.3 GiB 86,400 610 KiB/s 1 3");
   await page.click(".choices >> text=Clients");

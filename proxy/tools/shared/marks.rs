@@ -7,7 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use super::attention::attention;
 use super::links::link_rows;
-use super::report::{FullReport, GroupDirection, GroupReport, Latest, Mark, RuleReport};
+use super::report::{
+    FullReport, GroupDirection, GroupReport, Latest, Mark, RuleReport, SPAN_SECONDS,
+};
 use super::search::index_rows;
 use super::text::is_near;
 use crate::names::MARK;
@@ -179,10 +181,12 @@ fn applied(rule: &RuleReport) -> &'static str {
 
 fn refused_earlier(way: &GroupDirection) -> Latest<bool> {
     let is_over = way.largest_was_over && (1..way.largest).contains(&way.traffic.limit);
+    // Counts begin anew at a restart, so only the age shows that a refusal before it is recent.
+    let is_older = |seconds| way.largest_age_seconds.is_none_or(|age| age >= seconds);
     let Latest { hour, day } = way.traffic.latest;
     Latest {
-        hour: is_over && hour.refused == 0,
-        day: is_over && day.refused == 0,
+        hour: is_over && hour.refused == 0 && is_older(SPAN_SECONDS.hour),
+        day: is_over && day.refused == 0 && is_older(SPAN_SECONDS.day),
     }
 }
 

@@ -400,7 +400,7 @@ pub(crate) struct GroupDirection {
     /// The time since a message of about that size was last seen.
     #[serde(default)]
     pub(crate) largest_age_seconds: Option<u64>,
-    /// Whether it was refused before each span, so that the row does not show it.
+    /// Whether it was refused before each span, so that the row does not compare it with its limit.
     #[serde(default)]
     pub(crate) largest_is_earlier: Option<Latest<bool>>,
     /// Whether that message was over the limit that was in force then.

@@ -75,3 +75,16 @@ async fn a_period_that_the_start_has_cut_names_the_start() {
     site.skip(at(23, 0, 0)).await;
     prints(&site, &["!since 10:37"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_size_stays_the_largest_after_a_restart_and_gets_its_age() {
+    let mut site = TestSite::new(LIMITS);
+    site.send("u", "c", "t", 2_048);
+    site.restart(LIMITS, 0);
+    site.send("u", "c", "t", 100);
+    prints(&site, &["USER FROM 2Ki 1Ki 0 1", "LOGINS 2Ki 1Ki 0 1"]);
+    Desk::new(site.report()).expect("3%", &["2Ki 1Ki 200%"]);
+
+    site.skip(at(48, 1, 0)).await;
+    Desk::new(site.report()).expect("3%", &["2Ki (2d) 1Ki -", "!200%"]);
+}

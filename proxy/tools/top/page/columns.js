@@ -120,7 +120,7 @@ export const clientColumn = report => ({
 export function groupColumns(report, way = view.way) {
   const { span } = view;
   /** @type {(row: Group) => Peak} */
-  const peak = row => row[way].largest_is_earlier[span] ? { ...row[way], largest: 0, limit_percent: undefined } : row[way];
+  const peak = row => row[way].largest_is_earlier[span] ? { ...row[way], limit_percent: undefined } : row[way];
   /** @type {(column: Column<Peak>) => Column<Group>} */
   const ofPeak = column => ({ ...column, value: row => column.value(peak(row)), cell: row => column.cell?.(peak(row)) });
   /** @type {<Own extends Column<Group>>(column: Own) => Own} */

@@ -160,11 +160,7 @@ fn group<'a>(
     } else {
         group.name.clone()
     };
-    let largest = if is_earlier {
-        "-".into()
-    } else {
-        dated(way.largest, way.largest_age_seconds)
-    };
+    let largest = dated(way.largest, way.largest_age_seconds);
 
     let marked = |figure: String| format!("{}{figure}", bound(*span.of(&group.is_lower_bound)));
     let logins = group
@@ -176,7 +172,7 @@ fn group<'a>(
         (CONNECTIONS, group.connections.map_or("-".into(), count)),
         (LOGINS, logins.unwrap_or("-".into())),
         (FROM, group.from.clone()),
-        (LARGEST, if is_earlier { largest } else { marked(largest) }),
+        (LARGEST, marked(largest)),
         (LIMIT, (scope.limit)(way.traffic.limit)),
         (SHARE, share(percent)),
         (RULE, way.traffic.rule.clone()),
