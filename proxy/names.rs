@@ -78,6 +78,13 @@ pub(crate) fn names<'a>(fields: &ConnectionFields<'a>) -> [Option<Cow<'a, str>>;
     }
 }
 
+/// The client id of a client that the broker has not accepted, if the unconfirmed name in [`names`] is its user.
+pub(crate) fn claimed_client<'a>(fields: &ConnectionFields<'a>) -> Option<Cow<'a, str>> {
+    let Identity { user, client, .. } = fields.identity;
+    let id = client.filter(|id| !fields.is_accepted && user.is_some() && !id.is_empty())?;
+    Some(cut(id, LONGEST_CLAIM))
+}
+
 /// A peer's text for the log, limited to [`LONGEST`] bytes.
 pub(crate) fn bounded(text: &str) -> Cow<'_, str> {
     cut(text, LONGEST)

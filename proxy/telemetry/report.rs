@@ -41,6 +41,7 @@ macro_rules! connection_line {
             group = group.as_deref(),
             client = client.as_deref(),
             claimed_name = claimed_name.as_deref(),
+            claimed_client = $crate::names::claimed_client($fields).as_deref(),
             $($rest)+
         );
     }};

@@ -14,7 +14,7 @@ use tracing::warn;
 
 use super::ProblemKind::{self, Blocked, BrokerRefusedLogin, DroppedAfterDetach, RemoteGuest};
 use crate::lock::lock;
-use crate::names::{ConnectionFields, bounded, names};
+use crate::names::{ConnectionFields, bounded, claimed_client, names};
 
 /// The problems, the oldest first.
 #[derive(Debug, Default)]
@@ -63,6 +63,9 @@ pub(crate) struct ProblemReport {
     /// The name in a refused login. Anybody can claim it, so the problem belongs to no user's row.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) claimed_name: Option<String>,
+    /// The client id of the latest client, if that has claimed a user too and the broker has not accepted it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) claimed_client: Option<String>,
     /// The IP address of the latest client.
     pub(crate) peer: Option<IpAddr>,
     /// An error, a rule or an address.
@@ -83,6 +86,7 @@ impl ProblemReport {
             kind: kind.to_owned(),
             client: None,
             claimed_name: None,
+            claimed_client: None,
             peer: None,
             text: bounded(text).into_owned(),
             count: 1,
@@ -95,6 +99,7 @@ impl ProblemReport {
         let [_, user, _, id, _] = names(fields).map(|name| name.filter(|name| !name.is_empty()));
         Self {
             client: user.or(id).map(Into::into),
+            claimed_client: claimed_client(fields).map(Into::into),
             peer: Some(fields.peer.ip()),
             ..Self::new(kind.name(), text)
         }
@@ -118,14 +123,16 @@ impl ProblemList {
         self.count(kind, problem);
     }
 
-    /// Records a login that the broker has refused. Its text has the claimed name, so that each view shows that.
+    /// Records a login that the broker has refused. Its text has the claimed names, so that each view shows them.
     /// Returns whether a warning is due.
     pub(crate) fn add_refused_login(&self, fields: &ConnectionFields<'_>, why: &str) -> bool {
         let [.., claimed] = names(fields);
         let claimed_name = claimed.filter(|name| !name.is_empty()).map(String::from);
-        let text = match &claimed_name {
-            Some(name) => format!("as {name}: {why}"),
-            None => format!("without a name: {why}"),
+        let text = match (&claimed_name, claimed_client(fields)) {
+            (Some(name), Some(id)) => format!("as {name}, client id {id}: {why}"),
+            (Some(name), None) => format!("as {name}: {why}"),
+            (None, Some(id)) => format!("as {id}: {why}"),
+            (None, None) => format!("without a name: {why}"),
         };
 
         let problem = ProblemReport {

@@ -102,12 +102,11 @@ fn a_refused_login_has_its_claimed_name_and_its_address() {
     expect_row(
         &site,
         "problems",
-        &json!({"kind": "broker refused login", "claimed_name": "mallory", "client": null, "peer": "127.0.0.1", "count": 3}),
+        &json!({"kind": "broker refused login", "claimed_name": "mallory", "claimed_client": "c", "client": null, "peer": "127.0.0.1", "count": 3}),
     );
-    assert_eq!(
-        site.sidecar.nth_line("broker refused login", 1)["error"],
-        "return code 5 (not authorized)"
-    );
+    let line = site.sidecar.nth_line("broker refused login", 1);
+    assert_eq!(line["error"], "return code 5 (not authorized)");
+    assert_eq!(line["claimed_client"], "c");
 
     let (mut client, broker) = site.play(&greeting("amqp091")[..2]);
     pass(

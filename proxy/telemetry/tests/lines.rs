@@ -219,7 +219,8 @@ fn an_unconfirmed_name_is_logged_as_claimed_name() {
                 ConnectionSummary::default(),
             );
         });
-        let names = format!("protocol=\"mqtt\" claimed_name=\"{claim}\" side");
+        let id = user.map_or("", |_| " claimed_client=\"c\"");
+        let names = format!("protocol=\"mqtt\" claimed_name=\"{claim}\"{id} side");
         assert!(line.contains(&names), "{line}");
     }
 }

@@ -125,6 +125,7 @@ impl Indexer<'_> {
             let name = problem.client.as_ref().or(problem.claimed_name.as_ref());
             let own = terms("user", name)
                 .chain(terms("client", name))
+                .chain(terms("client", &problem.claimed_client))
                 .chain(terms("peer", problem.peer))
                 .chain(terms("text", [&problem.kind, &problem.text]));
             self.add([

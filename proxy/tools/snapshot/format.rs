@@ -257,6 +257,10 @@ pub(super) struct Oversized {
 pub(super) struct Problem {
     pub(super) kind: String,
     pub(super) client: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) claimed_name: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) claimed_client: Option<String>,
     pub(super) peer: Option<IpAddr>,
     pub(super) text: String,
     pub(super) count: u64,

@@ -292,7 +292,8 @@ impl Loader<'_> {
         ProblemReport {
             kind: text(&problem.kind),
             client: problem.client.as_deref().map(text),
-            claimed_name: None,
+            claimed_name: problem.claimed_name.as_deref().map(text),
+            claimed_client: problem.claimed_client.as_deref().map(text),
             peer: problem.peer,
             text: text(&problem.text),
             count: count(problem.count),

@@ -249,6 +249,8 @@ fn problem(problem: &ProblemReport) -> format::Problem {
     format::Problem {
         kind: problem.kind.clone(),
         client: problem.client.clone(),
+        claimed_name: problem.claimed_name.clone(),
+        claimed_client: problem.claimed_client.clone(),
         peer: problem.peer,
         text: problem.text.clone(),
         count: problem.count,

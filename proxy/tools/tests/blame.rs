@@ -4,7 +4,9 @@ use gate::Direction::{self, ToBroker};
 use serde_json::json;
 
 use crate::names::ConnectionFields;
+use crate::tools::shared::collect::Suggestion;
 use crate::tools::shared::report::GroupReport;
+use crate::tools::snapshot::Snapshots;
 use crate::tools::test_site::TestSite;
 use crate::tools::top::once::everything;
 use crate::tools::top::screen::tests::{Desk, expect};
@@ -14,6 +16,15 @@ use crate::traffic::{MAX_OF_KIND, ProblemKind};
 #[track_caller]
 fn prints(site: &TestSite, filter: &str, parts: &[&str]) {
     expect(&everything(&site.report(), filter).join("\n"), parts);
+}
+
+/// Checks the running site, and its snapshot.
+#[track_caller]
+pub(super) fn both_print(site: &TestSite, filter: &str, parts: &[&str]) {
+    prints(site, filter, parts);
+    let snapshot = Snapshots::of_answer(&site.node.0.snapshot()).unwrap();
+    let report = snapshot.report(Suggestion::Omitted, None).unwrap();
+    expect(&everything(&report, filter).join("\n"), parts);
 }
 
 fn row<'a>(rows: &'a [GroupReport], name: &str) -> &'a GroupReport {
@@ -292,4 +303,24 @@ async fn a_block_is_in_the_first_line_until_its_last_connection_is_free() {
 
     problems.remove_blocked(&texts[0]);
     Desk::new(site.report()).expect("", &["broker answers", "!blocks"]);
+}
+
+#[test]
+fn a_filter_finds_a_refused_login_by_its_claimed_client_id() {
+    let site = TestSite::new("");
+    for id in ["pump-7", "pump-8"] {
+        let mut fields = fields_of("fleet");
+        fields.identity.client = Some(id);
+        fields.is_accepted = false;
+        let problems = site.node.0.services.traffic().problems();
+        assert!(problems.add_refused_login(&fields, "no"), "{id} is logged");
+    }
+
+    for filter in ["pump-7", "client:pump-7", "user:fleet,client:*7"] {
+        both_print(
+            &site,
+            filter,
+            &["as fleet, client id pump-7: no", "!pump-8"],
+        );
+    }
 }
