@@ -187,6 +187,7 @@ impl RepeatedCut {
         );
         ProblemReport {
             client: message.client_name(),
+            vhost: message.client.vhost.clone(),
             peer: Some(message.peer),
             count: self.count,
             age_seconds: self.at.elapsed().as_secs(),

@@ -60,6 +60,9 @@ pub(crate) struct ProblemReport {
     pub(crate) kind: String,
     /// The user, or else the client id, of a client that the broker has accepted.
     pub(crate) client: Option<String>,
+    /// The vhost of that client.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) vhost: Option<String>,
     /// The name in a refused login. Anybody can claim it, so the problem belongs to no user's row.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) claimed_name: Option<String>,
@@ -85,6 +88,7 @@ impl ProblemReport {
         Self {
             kind: kind.to_owned(),
             client: None,
+            vhost: None,
             claimed_name: None,
             claimed_client: None,
             peer: None,
@@ -96,9 +100,11 @@ impl ProblemReport {
     }
 
     fn of_client(kind: &ProblemKind, fields: &ConnectionFields<'_>, text: &str) -> Self {
-        let [_, user, _, id, _] = names(fields).map(|name| name.filter(|name| !name.is_empty()));
+        let [vhost, user, _, id, _] =
+            names(fields).map(|name| name.filter(|name| !name.is_empty()));
         Self {
             client: user.or(id).map(Into::into),
+            vhost: vhost.map(Into::into),
             claimed_client: claimed_client(fields).map(Into::into),
             peer: Some(fields.peer.ip()),
             ..Self::new(kind.name(), text)
@@ -111,12 +117,13 @@ impl ProblemReport {
 
     fn is_like(&self, other: &Self) -> bool {
         (&self.kind, &self.client, &self.text) == (&other.kind, &other.client, &other.text)
+            && self.vhost == other.vhost
             && (self.client.is_some() || self.peer == other.peer)
     }
 }
 
 impl ProblemList {
-    /// Records a problem of a client. Problems with the same kind, client and text are counted together.
+    /// Records a problem of a client. Problems with the same kind, client, vhost and text are counted together.
     #[cold]
     pub(crate) fn add(&self, kind: ProblemKind, fields: &ConnectionFields<'_>, text: &str) {
         let problem = ProblemReport::of_client(&kind, fields, text);

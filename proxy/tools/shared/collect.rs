@@ -68,6 +68,10 @@ pub(crate) fn full_report(
         advertises_limits,
         policy,
         judge: Judge::new(policy),
+        defaults: ByDirection::new(|direction| {
+            let usage = policy.usage().filter(|usage| usage.direction == direction);
+            usage.last().expect("a default").limit
+        }),
         observed: &observed,
     };
 
@@ -146,6 +150,7 @@ pub(crate) fn full_report(
 pub(super) struct Reporter<'a> {
     pub(super) policy: &'a Arc<Policy>,
     judge: Judge,
+    defaults: ByDirection<&'a Limit>,
     pub(super) advertises_limits: bool,
     /// Its clients are sorted, the one with the most bytes first.
     pub(super) observed: &'a Observed,
@@ -238,17 +243,33 @@ impl Reporter<'_> {
         })
     }
 
+    /// For each other default, the messages of the last day that it would refuse of these clients, without zeros at the end.
+    pub(super) fn over_other_limits(
+        &self,
+        clients: &[&ClientRow],
+        direction: Direction,
+    ) -> Vec<u64> {
+        let default = self.defaults.of(direction);
+        let affected = clients.iter().filter(|row| {
+            self.general(&row.peaks, direction)
+                .is_some_and(|(limit, is_everywhere)| is_everywhere && limit == **default)
+        });
+        let sums = affected.fold(Sums::default(), |sums, row| {
+            let [_, day] = row.sums.latest(direction);
+            sums + day
+        });
+        let counts = Histogram::BOUNDS.into_iter().map(|limit| sums.above(limit));
+        counts.take_while(|count| *count > 0).collect()
+    }
+
     /// All messages in one direction, and the smallest other limit with exact refusals.
     ///
     /// The gate reports the rule only of messages over their limit. For all others, it follows from the client,
     /// unless that has rules by address or is not listed.
     fn direction(&self, direction: Direction, all: BySpan<Sums>) -> (DirectionReport, u64) {
         let usage = self.policy.usage().filter(|it| it.direction == direction);
-        let (rules, default) = usage
-            .map(|it| it.limit)
-            .enumerate()
-            .last()
-            .expect("a default");
+        let rules = usage.count() - 1;
+        let default = *self.defaults.of(direction);
 
         let mut affected = Vec::new();
         let mut exempt = Vec::new();

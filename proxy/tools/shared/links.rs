@@ -7,6 +7,7 @@ use gate::Direction;
 use super::marks::NO_USER;
 use super::report::{ClientName, FullReport, GroupReport, MessageReport};
 use crate::names::MARK;
+use crate::traffic::ProblemReport;
 
 /// Gives each row its single names, and the indexes of its refusals and problems.
 pub(super) fn link_rows(full: &mut FullReport) {
@@ -21,6 +22,13 @@ pub(super) fn link_rows(full: &mut FullReport) {
         refusals.iter().copied().filter(is_in_vhost).collect()
     };
 
+    // Up to 0.1.10, no problem has a vhost.
+    let knows_vhosts =
+        full.started_at.is_some() || problems.iter().any(|problem| problem.vhost.is_some());
+    let shares_vhost = |problem: &ProblemReport, row: &GroupReport| {
+        !knows_vhosts || problem.vhost.as_ref() == row.vhosts.first()
+    };
+
     for row in &mut full.by_user {
         row.user = Some(row.name.clone()).filter(|it| it != NO_USER);
         row.refusals = indexes(oversized, |entry| entry.message.client.user == row.user);
@@ -29,7 +37,11 @@ pub(super) fn link_rows(full: &mut FullReport) {
         });
         for part in &mut row.by_vhost {
             part.user.clone_from(&row.user);
-            part.problems.clone_from(&row.problems);
+            part.problems = indexes(problems, |problem| {
+                problem.client.is_some()
+                    && problem.client == row.user
+                    && shares_vhost(problem, part)
+            });
             part.refusals = in_vhost(&row.refusals, part.vhosts.first());
         }
     }
@@ -50,7 +62,10 @@ pub(super) fn link_rows(full: &mut FullReport) {
 
         row.refusals = indexes(oversized, |entry| has_part_in(row, &entry.message));
         row.problems = indexes(problems, |problem| match &problem.client {
-            Some(name) => Some(name) == row.user.as_ref().or(row.client.as_ref()),
+            Some(name) => {
+                Some(name) == row.user.as_ref().or(row.client.as_ref())
+                    && shares_vhost(problem, row)
+            }
             // Many clients may share an IP address, so it only counts for a client without another name.
             None => problem
                 .peer

@@ -207,10 +207,11 @@ impl Rows<'_> {
                 part.peaks.add(sighting);
             }
 
-            row.by_vhost.push(GroupReport {
-                from: from(&own),
-                ..self.group(name, &part, &own)?
-            });
+            let mut report = self.group(name, &part, &own)?;
+            report.from = from(&own);
+            report.sent.over_other_limits = self.0.over_other_limits(&own, Direction::ToBroker);
+            report.received.over_other_limits = self.0.over_other_limits(&own, Direction::ToClient);
+            row.by_vhost.push(report);
         }
         Some(row)
     }
@@ -278,6 +279,7 @@ impl Rows<'_> {
             peak_messages_per_second: usage
                 .busiest
                 .map(|busiest| Latest::of(*busiest.of(direction), |most| most)),
+            over_other_limits: Vec::new(),
             traffic: with_limit(&limit, *usage.counts.of(direction)),
         })
     }

@@ -16,6 +16,7 @@ use super::links::linked;
 use super::marks::NO_USER;
 use super::report::{AddressReport, FullReport, GroupReport, MessageReport, RuleReport};
 use super::timeline::BusyLists;
+use crate::traffic::ProblemReport;
 
 /// Indexes into [`Search::terms`]. A row with parts for its vhosts has only its own name, and its parts have the rest.
 pub(crate) type FoundBy = Vec<usize>;
@@ -61,6 +62,11 @@ pub(super) fn index_rows(full: &mut FullReport) {
     indexer.index_addresses(full);
     indexer.index_rules(full);
     indexer.index_slots(full);
+    let common = Vec::from_iter(
+        full.attention
+            .iter()
+            .map(|item| indexer.common_to(item, full)),
+    );
 
     let mut lists = Vec::from_iter(indexer.lists);
     lists.sort_unstable_by_key(|(_, index)| *index);
@@ -71,10 +77,10 @@ pub(super) fn index_rows(full: &mut FullReport) {
     full.by_client = by_client;
 
     let mut attention = std::mem::take(&mut full.attention);
-    for item in &mut attention {
-        item.found_by = of_attention(item, full);
+    for (item, common) in attention.iter_mut().zip(common) {
+        item.found_by = of_attention(item, &common, full);
         for part in &mut item.by_vhost {
-            part.found_by = of_attention(part, full);
+            part.found_by = of_attention(part, &[], full);
         }
     }
     full.attention = attention;
@@ -121,19 +127,18 @@ impl Indexer<'_> {
             .collect();
 
         let problems = full.problems.iter().enumerate().map(|(at, problem)| {
-            // A problem does not say which of the two its name is.
-            let name = problem.client.as_ref().or(problem.claimed_name.as_ref());
-            let own = terms("user", name)
-                .chain(terms("client", name))
-                .chain(terms("client", &problem.claimed_client))
-                .chain(terms("peer", problem.peer))
-                .chain(terms("text", [&problem.kind, &problem.text]));
             self.add([
-                own.collect(),
+                of_problem(problem),
                 self.names_where(|client| client.problems.contains(&at)),
             ])
         });
         full.search.problems = problems.collect();
+    }
+
+    /// The terms that all problems of a finding have.
+    fn common_to(&mut self, item: &Attention, full: &FullReport) -> FoundBy {
+        let all = linked(&full.problems, &item.problems).map(of_problem);
+        self.add(all.reduce(|common, own| &common & &own))
     }
 
     fn index_users(&mut self, full: &mut FullReport) {
@@ -345,7 +350,8 @@ impl Indexer<'_> {
     }
 }
 
-fn of_attention(item: &Attention, full: &FullReport) -> FoundBy {
+/// `common` has the terms that all of its problems share.
+fn of_attention(item: &Attention, common: &[usize], full: &FullReport) -> FoundBy {
     let mut found_by = FoundBy::new();
     match item.row {
         Some(RowIndex::ByUser(at)) if !item.by_vhost.is_empty() => {
@@ -370,6 +376,8 @@ fn of_attention(item: &Attention, full: &FullReport) -> FoundBy {
         Some(RowIndex::Rules(at)) => {
             found_by.extend(linked(&full.rules, &[at]).flat_map(|row| &row.found_by))
         }
+        // Its parts have the terms that only some of its problems have.
+        None if !item.by_vhost.is_empty() => found_by.extend(common),
         None => found_by.extend(linked(&full.search.problems, &item.problems).flatten()),
     }
 
@@ -412,6 +420,18 @@ fn addresses(row: &GroupReport, full: &FullReport) -> Terms {
             .chain(&row.received.largest_address),
     )
     .collect()
+}
+
+fn of_problem(problem: &ProblemReport) -> Terms {
+    // A problem does not say which of the two its name is.
+    let name = problem.client.as_ref().or(problem.claimed_name.as_ref());
+    terms("user", name)
+        .chain(terms("client", name))
+        .chain(terms("client", &problem.claimed_client))
+        .chain(terms("vhost", &problem.vhost))
+        .chain(terms("peer", problem.peer))
+        .chain(terms("text", [&problem.kind, &problem.text]))
+        .collect()
 }
 
 fn of_message(

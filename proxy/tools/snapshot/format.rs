@@ -258,6 +258,8 @@ pub(super) struct Problem {
     pub(super) kind: String,
     pub(super) client: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) vhost: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) claimed_name: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) claimed_client: Option<String>,

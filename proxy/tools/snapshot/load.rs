@@ -292,6 +292,7 @@ impl Loader<'_> {
         ProblemReport {
             kind: text(&problem.kind),
             client: problem.client.as_deref().map(text),
+            vhost: problem.vhost.as_deref().map(text),
             claimed_name: problem.claimed_name.as_deref().map(text),
             claimed_client: problem.claimed_client.as_deref().map(text),
             peer: problem.peer,

@@ -249,6 +249,7 @@ fn problem(problem: &ProblemReport) -> format::Problem {
     format::Problem {
         kind: problem.kind.clone(),
         client: problem.client.clone(),
+        vhost: problem.vhost.clone(),
         claimed_name: problem.claimed_name.clone(),
         claimed_client: problem.claimed_client.clone(),
         peer: problem.peer,

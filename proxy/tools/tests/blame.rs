@@ -324,3 +324,42 @@ fn a_filter_finds_a_refused_login_by_its_claimed_client_id() {
         );
     }
 }
+
+#[test]
+fn a_filter_lists_no_problem_and_no_size_of_another_vhost() {
+    let mut site = TestSite::new("");
+    for (vhost, size, times) in [("shop", 1 << 10, 2), ("media", 50 << 10, 5)] {
+        for _ in 0..times {
+            site.pass([vhost, "app", ""], ToBroker, "events", &[size]);
+            let mut fields = fields_of("app");
+            fields.identity.vhost = Some(vhost);
+            let problems = site.node.0.services.traffic().problems();
+            problems.add(ProblemKind::Malformed, &fields, "same");
+            problems.add(ProblemKind::Tls, &fields, &format!("in-{vhost}"));
+        }
+    }
+
+    for filter in ["vhost:shop", "user:app,vhost:shop"] {
+        both_print(
+            &site,
+            filter,
+            &[
+                "in-shop",
+                "same shop",
+                "app (2)",
+                "REFUSE of all clients",
+                "!media",
+                "!32Ki",
+                "!app (7)",
+            ],
+        );
+        Desk::new(site.report()).expect(&format!("/{filter}\n"), &["in-shop", "!media"]);
+    }
+    both_print(
+        &site,
+        "user:app",
+        &["in-shop", "in-media", "app (5)", "app (7)"],
+    );
+    let screen = Desk::new(site.report()).press("/user:app\n");
+    assert_eq!(screen.matches("TLS failed").count(), 1, "{screen}");
+}

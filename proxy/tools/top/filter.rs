@@ -4,10 +4,11 @@
 
 use std::net::IpAddr;
 
+use gate::Direction;
 use ipnet::IpNet;
 
 use crate::tools::shared::attention::Attention;
-use crate::tools::shared::report::{AddressReport, FullReport, GroupReport};
+use crate::tools::shared::report::{AddressReport, FullReport, GroupReport, OtherRefusal};
 use crate::tools::shared::search::{FoundBy, selectors, split_selector};
 use crate::tools::shared::timeline::{BusyLists, BusyReport};
 
@@ -94,12 +95,36 @@ impl<'a> Filter<'a> {
         })
     }
 
-    /// For the bare name of a user or of a client.
-    pub(super) fn keeps_name(&self, name: &str) -> bool {
-        let mut rows = self.full.by_user.iter().chain(&self.full.by_client);
-        self.is_empty()
-            || self.finds("user", name)
-            || rows.any(|row| row.name == name && self.keeps(&row.found_by))
+    /// The kept part of a sender's messages over another default. `position` is that of the default in `other_limits`.
+    pub(super) fn over_other_limit(
+        &self,
+        sender: &OtherRefusal,
+        direction: Direction,
+        position: usize,
+    ) -> u64 {
+        if self.is_empty() {
+            return sender.messages;
+        }
+
+        // The name is that of a user, or of its only client with such messages.
+        let rows = self.full.by_user.iter().chain(&self.full.by_client);
+        let named = Vec::from_iter(rows.filter(|row| row.name == sender.name));
+        let is_found = self.finds("user", &sender.name) && self.selectors.len() == 1
+            || named.iter().any(|row| self.keeps(&row.found_by));
+
+        match named
+            .iter()
+            .find(|row| !row.by_vhost.is_empty() && !self.keeps(&row.found_by))
+        {
+            Some(user) => {
+                let parts = self.groups(&user.by_vhost).into_iter();
+                parts
+                    .filter_map(|part| part.way(direction).over_other_limits.get(position))
+                    .sum()
+            }
+            None if is_found => sender.messages,
+            None => 0,
+        }
     }
 
     /// Whether it finds the id or the IP address of a client, but the name of no user.

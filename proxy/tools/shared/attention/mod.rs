@@ -17,7 +17,7 @@ use super::report::{FullReport, GroupDirection, GroupReport, Mark};
 use super::search::FoundBy;
 use super::text::{bytes, count, exact_limit};
 use crate::cli::counted;
-use crate::traffic::MAX_OF_KIND;
+use crate::traffic::{MAX_OF_KIND, ProblemReport};
 
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Attention {
@@ -42,7 +42,7 @@ pub(crate) struct Attention {
     pub(crate) problems: Vec<usize>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) found_by: FoundBy,
-    /// The refusals in each vhost, if its user has several.
+    /// The refusals or the problems in each vhost, if there are several.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) by_vhost: Vec<Self>,
     /// Whether one of its refusals stands for several clients.
@@ -91,7 +91,8 @@ pub(crate) enum RowIndex {
 
 /// The list for a report whose rows have their marks and links, the most urgent first.
 pub(super) fn attention(full: &FullReport) -> Vec<Attention> {
-    let mut list = problems(full);
+    let mut list = problems(full, &|_| true);
+    divide_by_vhost(&mut list, full);
     for direction in Direction::ALL {
         let of_senders = senders(full).flat_map(|(index, row)| {
             let rows = of_sender(full, row, direction).into_iter();
@@ -151,10 +152,10 @@ fn senders(full: &FullReport) -> impl Iterator<Item = (RowIndex, &GroupReport)> 
         .chain(clients.map(|(at, it)| (RowIndex::ByClient(at), it)))
 }
 
-fn problems(full: &FullReport) -> Vec<Attention> {
+fn problems(full: &FullReport, is_meant: &dyn Fn(&ProblemReport) -> bool) -> Vec<Attention> {
     let kinds = BTreeSet::from_iter(full.problems.iter().map(|it| &it.kind));
     let rows = kinds.into_iter().filter_map(|kind| {
-        let problems = indexes(&full.problems, |it| it.kind == *kind);
+        let problems = indexes(&full.problems, |it| it.kind == *kind && is_meant(it));
         let all = linked(&full.problems, &problems);
         let latest = all.clone().min_by_key(|problem| problem.age_seconds)?;
         let mut names = BTreeSet::from_iter(all.clone().filter_map(|problem| {
@@ -190,6 +191,22 @@ fn problems(full: &FullReport) -> Vec<Attention> {
     });
 
     rows.collect()
+}
+
+/// Gives each finding with problems in several vhosts a part for each of these, which a filter shows instead.
+fn divide_by_vhost(list: &mut [Attention], full: &FullReport) {
+    let vhosts = BTreeSet::from_iter(full.problems.iter().map(|problem| &problem.vhost));
+    for vhost in vhosts {
+        for part in problems(full, &|problem| problem.vhost == *vhost) {
+            let is_whole_of = |whole: &&mut Attention| {
+                whole.problems.len() > part.problems.len()
+                    && part.problems.iter().all(|at| whole.problems.contains(at))
+            };
+            if let Some(whole) = list.iter_mut().find(is_whole_of) {
+                whole.by_vhost.push(part);
+            }
+        }
+    }
 }
 
 /// The refusals of a sender with a row, or else whether it is near its limit.

@@ -2,6 +2,7 @@
 
 /** @import { OtherLimit, Report } from "./report.js" */
 import { control, render, tag } from "./dom.js";
+import { isFiltered } from "./filter.js";
 import { redraw, view } from "./view.js";
 import { ago, bytes, count, counted, limitText, shortBytes, shortCount } from "./words.js";
 
@@ -64,7 +65,8 @@ function effectOf(report, other, exactFrom) {
   const most = other[span].clients.map(client => `${client.name} (${count(client.messages)})`).join(", ");
   return [
     `A default limit of ${bytes(other.limit)} would refuse ${bound}${count(other[span].messages)} of these messages`,
-    most ? `: ${most}.` : ".",
+    isFiltered() && " of all clients",
+    most && !isFiltered() ? `: ${most}.` : ".",
     isBound ? " Rules keep their limits, and may allow some of them." : " Rules keep their limits.",
     isPartial && ` Messages over ${limitText(limit)} are complete only since the reload ${ago(reload)}.`,
   ];

@@ -85,7 +85,7 @@ function resultOf(row) {
 export const problemTable = (report, label, rows, most) => table({
   label,
   rows,
-  key: row => [row.kind, row.client, row.text],
+  key: row => [row.kind, row.client, row.vhost, row.text],
   columns: [
     { heading: "Problem", meaning: "The message of its log line. Search the log for it.", value: row => row.kind, layout: "prose" },
     WHEN,
@@ -101,7 +101,7 @@ export const problemTable = (report, label, rows, most) => table({
         return client ? nameLink("client", client.name, client.vhosts[0]) : name;
       },
     },
-    PEER,
+    report.has_vhosts && VHOST, PEER,
   ],
   most,
 });

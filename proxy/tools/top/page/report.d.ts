@@ -136,6 +136,7 @@ export interface Rule extends Findable, Peak {
 export interface Problem {
   kind: string;
   client: string | null;
+  vhost?: string;
   peer: string | null;
   text: string;
   count: number;

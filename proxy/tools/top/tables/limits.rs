@@ -146,21 +146,23 @@ pub(crate) fn other_limits<'a>(scope: &Scope<'a>) -> Listing<'a> {
 
     // Limits that would refuse as many messages as the next larger one say nothing new.
     let mut before = 0;
-    let limits = traffic.other_limits.iter().rev().filter(|other| {
-        let messages = other.refused.day.messages;
-        std::mem::replace(&mut before, messages) != messages
-    });
+    let limits = traffic
+        .other_limits
+        .iter()
+        .enumerate()
+        .rev()
+        .filter(|(_, other)| {
+            let messages = other.refused.day.messages;
+            std::mem::replace(&mut before, messages) != messages
+        });
 
-    let rows = limits.filter_map(|other| {
-        let clients = other
-            .refused
-            .day
-            .clients
-            .iter()
-            .filter(|it| scope.filter.keeps_name(&it.name));
-        let clients = Vec::from_iter(
-            clients.map(|client| format!("{} ({})", client.name, count(client.messages))),
-        );
+    let rows = limits.filter_map(|(position, other)| {
+        let clients = Vec::from_iter(other.refused.day.clients.iter().filter_map(|client| {
+            let messages = scope
+                .filter
+                .over_other_limit(client, scope.query.direction, position);
+            (messages > 0).then(|| format!("{} ({})", client.name, count(messages)))
+        }));
         let refused = |span: Span| {
             let covered = *span.of(&full.report.covered_seconds);
             let bound = match full.reload_age_seconds {
@@ -181,6 +183,9 @@ pub(crate) fn other_limits<'a>(scope: &Scope<'a>) -> Listing<'a> {
     });
 
     let mut title = format!("WHAT ANOTHER {flag} WOULD REFUSE");
+    if !scope.filter.is_empty() {
+        title += " of all clients";
+    }
     if !full.sources.is_empty() {
         title += ", before each snapshot";
     } else if scope.is_cut(Span::Hour) {

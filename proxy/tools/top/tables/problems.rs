@@ -92,10 +92,11 @@ pub(crate) fn problems<'a>(scope: &Scope<'a>) -> Listing<'a> {
         ];
         let cells = cells
             .into_iter()
+            .chain(scope.vhosts(&problem.vhost))
             .chain(problem.node.clone().map(|node| (NODE, node)));
 
         Row::new(
-            (&problem.kind, client.first(), &problem.text),
+            (&problem.kind, client.first(), &problem.vhost, &problem.text),
             Subject::Cells,
             Tone::Plain,
             cells,
@@ -109,11 +110,12 @@ pub(crate) fn problems<'a>(scope: &Scope<'a>) -> Listing<'a> {
     };
     Listing {
         title: format!("PROBLEMS{time}: {}", kinds.join(", ")),
-        printed: vec![AGO, COUNT, NODE, PROBLEM, CLIENT, DETAIL],
+        printed: vec![AGO, COUNT, NODE, PROBLEM, CLIENT, DETAIL, VHOST],
         shown: vec![
             (CLIENT, 0),
             (PROBLEM, 1),
             (NODE, 3),
+            (VHOST, 5),
             (COUNT, 2),
             (AGO, 2),
             (DETAIL, 4),
