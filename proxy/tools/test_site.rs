@@ -97,6 +97,20 @@ impl TestSite {
         self.connections.remove(&names.map(String::from));
     }
 
+    /// Ends a connection of the user `fleet` from 10.0.0.`host`.
+    pub(crate) fn log_out(&self, id: &str, host: u8, lasted: Duration) {
+        let mut fields = fields_of("fleet");
+        fields.identity.client = Some(id);
+        fields.peer.set_ip([10, 0, 0, host].into());
+        let services = &self.node.0.services;
+        let limits = services
+            .settings
+            .current()
+            .policy
+            .identify(&fields.identity, self.syntax);
+        services.traffic().log_out(&fields, &limits, lasted);
+    }
+
     pub(crate) fn disconnect_all(&mut self) {
         self.connections.clear();
     }

@@ -15,6 +15,7 @@
 //! | [`latest`] | the latest refusals, and the largest messages of a day | the lists of single messages |
 //! | [`timeline`] | the totals and the busiest names of each slot | the view of the timeline |
 //! | [`logins`] | all connected clients and users, and the departed ones with the most logins | the views of clients and users |
+//! | [`loops`] | the client ids and IP addresses with brief connections | the problems about login loops |
 //! | [`problems`] | events that are not messages | the view of problems |
 
 mod activity;
@@ -32,6 +33,7 @@ mod history;
 mod intake;
 mod latest;
 mod logins;
+mod loops;
 mod note;
 mod pace;
 mod peaks;
@@ -74,6 +76,7 @@ pub use history::Sums;
 pub(crate) use latest::MOST_MESSAGES;
 pub use latest::NotedMessage;
 pub(crate) use logins::{LoginFigures, Returning};
+pub(crate) use loops::MAX_SHARERS;
 pub(crate) use note::{COPY_FACTOR, Note, Route};
 pub(crate) use pace::Busiest;
 pub(crate) use peaks::{Peak, Peaks, Sighting};
@@ -92,6 +95,7 @@ use histogram::plausible;
 use history::Period;
 use latest::{NotedMessages, Refusals};
 use logins::{Login, LoginTables, OpenConnection};
+use loops::{Departure, LoopDetector};
 use note::SampledMessage;
 use problems::ProblemList;
 use replay::Reassignment;
@@ -111,6 +115,7 @@ pub struct Traffic {
     /// The refused messages since the start.
     denied: SharedLoads,
     logins: Mutex<LoginTables>,
+    loops: Mutex<LoopDetector>,
     /// It is locked before the clients and the users, so that a report sees all three in the same slot.
     timeline: Mutex<Timeline>,
     clients: ListedClients,
@@ -215,6 +220,7 @@ impl Traffic {
             totals: Mutex::default(),
             denied: SharedLoads::default(),
             logins: Mutex::default(),
+            loops: Mutex::default(),
             timeline: Mutex::default(),
             clients: ListedClients::default(),
             users: Mutex::default(),
@@ -250,6 +256,23 @@ impl Traffic {
             note: &|| Note::of_sender(fields, limits, ""),
         };
         connection.open = Some(lock(&self.logins).add(&login));
+    }
+
+    /// Records the end of a connection that the broker had accepted, and lists the loop that it belongs to.
+    pub(crate) fn log_out(&self, fields: &ConnectionFields<'_>, limits: &Limits, lasted: Duration) {
+        let who = fields.identity;
+        let id = who
+            .client
+            .filter(|id| !id.is_empty() && limits.syntax() == AddressSyntax::Topic);
+        let found = lock(&self.loops).add(&Departure {
+            id: id.map(|id| (who.vhost, id)),
+            peer: fields.peer.ip(),
+            lasted,
+            second: self.second.load(Relaxed),
+        });
+        if let Some(found) = found {
+            self.problems.add_loop(fields, found);
+        }
     }
 
     /// Begins a turn of a connection, and returns its [`Meter::noted_from`].

@@ -13,6 +13,9 @@ pub(crate) enum ProblemKind {
     Tls,
     LoginRefused,
     BrokerRefusedLogin,
+    ReconnectLoop,
+    SharedClientId,
+    LoginFlood,
     Blocked,
     DroppedAfterDetach,
     RemoteGuest,
@@ -39,7 +42,7 @@ pub(crate) enum ProblemKind {
 }
 
 impl ProblemKind {
-    /// The message of its log line, and its name in `top` and in snapshots.
+    /// Its name in `top` and in snapshots, and the message of its log line if it has one.
     pub(crate) fn name(&self) -> &'static str {
         match self {
             Self::ClientRejected => "client rejected",
@@ -51,6 +54,9 @@ impl ProblemKind {
             Self::Tls => "TLS failed",
             Self::LoginRefused => "login refused",
             Self::BrokerRefusedLogin => "broker refused login",
+            Self::ReconnectLoop => "reconnect loop",
+            Self::SharedClientId => "client id shared",
+            Self::LoginFlood => "login flood",
             Self::Blocked => "broker blocks publishers",
             Self::DroppedAfterDetach => "messages dropped after detach",
             Self::RemoteGuest => "remote guest accepted",

@@ -13,6 +13,7 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use super::ProblemKind::{self, Blocked, BrokerRefusedLogin, DroppedAfterDetach, RemoteGuest};
+use super::loops::{FLOOD_RATE, Loop, LoopKind};
 use crate::lock::lock;
 use crate::names::{ConnectionFields, bounded, claimed_client, names};
 
@@ -60,6 +61,9 @@ pub(crate) struct ProblemReport {
     pub(crate) kind: String,
     /// The user, or else the client id, of a client that the broker has accepted.
     pub(crate) client: Option<String>,
+    /// The client id, if the problem concerns only one client of that user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) client_id: Option<String>,
     /// The vhost of that client.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) vhost: Option<String>,
@@ -71,6 +75,9 @@ pub(crate) struct ProblemReport {
     pub(crate) claimed_client: Option<String>,
     /// The IP address of the latest client.
     pub(crate) peer: Option<IpAddr>,
+    /// The IP addresses that share a client id.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) peers: Vec<IpAddr>,
     /// An error, a rule or an address.
     pub(crate) text: String,
     /// How often it happened.
@@ -88,10 +95,12 @@ impl ProblemReport {
         Self {
             kind: kind.to_owned(),
             client: None,
+            client_id: None,
             vhost: None,
             claimed_name: None,
             claimed_client: None,
             peer: None,
+            peers: Vec::new(),
             text: bounded(text).into_owned(),
             count: 1,
             age_seconds: 0,
@@ -147,6 +156,50 @@ impl ProblemList {
             ..ProblemReport::of_client(&BrokerRefusedLogin, fields, &text)
         };
         self.count(BrokerRefusedLogin, problem)
+    }
+
+    /// Records the connections of a login loop. Its text has the id and the addresses, so that each view shows them.
+    pub(super) fn add_loop(&self, fields: &ConnectionFields<'_>, found: Loop) {
+        let [_, user, _, id, _] = names(fields);
+        let id = id.unwrap_or_default();
+        let (kind, text, peers) = match found.kind {
+            LoopKind::Reconnects => {
+                let text =
+                    format!("{id} keeps logging in; devices at one address may share this id");
+                (ProblemKind::ReconnectLoop, text, Vec::new())
+            }
+            LoopKind::SharedId(peers) => {
+                let addresses = Vec::from_iter(peers.iter().map(IpAddr::to_string)).join(" and ");
+                (
+                    ProblemKind::SharedClientId,
+                    format!("{addresses} take turns as {id}"),
+                    peers,
+                )
+            }
+            LoopKind::Flood => {
+                let user = user
+                    .filter(|name| !name.is_empty())
+                    .map(|name| format!(" as {name}"));
+                let text = format!(
+                    "{FLOOD_RATE} or more brief connections a second{}",
+                    user.unwrap_or_default()
+                );
+                (ProblemKind::LoginFlood, text, Vec::new())
+            }
+        };
+
+        let mut problem = ProblemReport {
+            peers,
+            count: found.connections,
+            ..ProblemReport::of_client(&kind, fields, &text)
+        };
+        if kind == ProblemKind::LoginFlood {
+            // The address is to blame, and not the fleet whose user it has.
+            problem.client = None;
+        } else {
+            problem.client_id = Some(id.into_owned());
+        }
+        self.count(kind, problem);
     }
 
     /// Records messages that have arrived on a channel or link that sizegate had closed.

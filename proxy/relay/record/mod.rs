@@ -451,6 +451,14 @@ impl ConnectionRecord {
             ..self.end(ending)
         };
         let fields = self.details.fields(gate);
+        if let Some(limits) = gate
+            .and_then(RelayGate::limits)
+            .filter(|_| fields.is_accepted)
+        {
+            self.services
+                .traffic
+                .log_out(&fields, limits, closed.lasted);
+        }
         if tracing::enabled!(tracing::Level::INFO) {
             telemetry::closed_with_loss(&fields, ending, closed, lost);
         } else {

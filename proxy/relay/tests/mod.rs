@@ -8,6 +8,7 @@ mod faults;
 mod fixed_gate;
 mod greetings;
 mod linger;
+mod loops;
 mod losses;
 mod outage;
 mod protocols;

@@ -427,9 +427,11 @@ fn of_problem(problem: &ProblemReport) -> Terms {
     let name = problem.client.as_ref().or(problem.claimed_name.as_ref());
     terms("user", name)
         .chain(terms("client", name))
+        .chain(terms("client", &problem.client_id))
         .chain(terms("client", &problem.claimed_client))
         .chain(terms("vhost", &problem.vhost))
         .chain(terms("peer", problem.peer))
+        .chain(terms("peer", &problem.peers))
         .chain(terms("text", [&problem.kind, &problem.text]))
         .collect()
 }

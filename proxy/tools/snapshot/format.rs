@@ -258,12 +258,16 @@ pub(super) struct Problem {
     pub(super) kind: String,
     pub(super) client: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) client_id: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) vhost: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) claimed_name: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) claimed_client: Option<String>,
     pub(super) peer: Option<IpAddr>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) peers: Vec<IpAddr>,
     pub(super) text: String,
     pub(super) count: u64,
     pub(super) age: u32,

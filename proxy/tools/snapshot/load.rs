@@ -19,8 +19,8 @@ use crate::telemetry::{ClientKey, ClientSums, NotedMessage, Sums};
 use crate::tools::shared::observed::{Observed, Oversized};
 use crate::tools::shared::report::{RuleReport, VolumeReport};
 use crate::traffic::{
-    Busiest, BySpan, ClientRow, DatedSize, EarlierStarts, Figures, Note, Peaks, ProblemReport,
-    RuleSizes, Sighting, SizeClass, Tally, UserSums,
+    Busiest, BySpan, ClientRow, DatedSize, EarlierStarts, Figures, MAX_SHARERS, Note, Peaks,
+    ProblemReport, RuleSizes, Sighting, SizeClass, Tally, UserSums,
 };
 
 /// What the other snapshots and the clock add to one snapshot.
@@ -292,10 +292,12 @@ impl Loader<'_> {
         ProblemReport {
             kind: text(&problem.kind),
             client: problem.client.as_deref().map(text),
+            client_id: problem.client_id.as_deref().map(text),
             vhost: problem.vhost.as_deref().map(text),
             claimed_name: problem.claimed_name.as_deref().map(text),
             claimed_client: problem.claimed_client.as_deref().map(text),
             peer: problem.peer,
+            peers: problem.peers.iter().copied().take(MAX_SHARERS).collect(),
             text: text(&problem.text),
             count: count(problem.count),
             age_seconds: self.age.as_secs() + u64::from(problem.age),

@@ -249,10 +249,12 @@ fn problem(problem: &ProblemReport) -> format::Problem {
     format::Problem {
         kind: problem.kind.clone(),
         client: problem.client.clone(),
+        client_id: problem.client_id.clone(),
         vhost: problem.vhost.clone(),
         claimed_name: problem.claimed_name.clone(),
         claimed_client: problem.claimed_client.clone(),
         peer: problem.peer,
+        peers: problem.peers.clone(),
         text: problem.text.clone(),
         count: problem.count,
         age: seconds(Duration::from_secs(problem.age_seconds)),

@@ -3,6 +3,7 @@
 mod blame;
 mod cases;
 mod crowded_sites;
+mod loops;
 mod mixed_sites;
 mod random_sites;
 mod restarts;

@@ -33,6 +33,8 @@ pub(super) fn check(
         LimitsNotReloaded | CertificatesNotReloaded | CertificateExpired | CertificateExpiresSoon => None,
         // These pass only while no limit is enforced, which fails by itself.
         UnknownForwarded | Malformed | ControlOversize => None,
+        // These load the broker, but within the limits.
+        ReconnectLoop | SharedClientId | LoginFlood => None,
         // These are the broker's own decisions, or follow from a refusal.
         BrokerRefusedLogin | Blocked | DroppedAfterDetach => None,
         // These concern clients, and let nothing past the limits.

@@ -87,7 +87,7 @@ export const problemTable = (report, label, rows, most) => table({
   rows,
   key: row => [row.kind, row.client, row.vhost, row.text],
   columns: [
-    { heading: "Problem", meaning: "The message of its log line. Search the log for it.", value: row => row.kind, layout: "prose" },
+    { heading: "Problem", meaning: "Most problems are also in the log, with this text as their message.", value: row => row.kind, layout: "prose" },
     WHEN,
     { heading: "Count", meaning: "How often it happened.", value: row => row.count },
     { heading: "Detail", meaning: "The error, the rule or the address.", value: row => row.text, layout: "prose" },
