@@ -20,13 +20,14 @@ use std::time::Duration;
 
 use gate::{Direction, Meter};
 
-use super::activity::{Activity, Recent};
+use super::activity::Recent;
 use super::client_counters::ClientCounters;
 use super::departed::{Claim, SpareRows};
 use super::histogram::plausible;
-use super::history::{History, Period, Sums, SumsHistory, may_cover};
+use super::history::{Period, Sums, SumsHistory, may_cover};
 use super::logins::Presence;
-use super::pace::{Busiest, Pace};
+use super::pace::Busiest;
+use super::row_history::{RowHistory, RowReading};
 use super::timeline::{Party, Ranked, Visitors};
 use super::weight::{Contribution, Shares, Weight, lightest};
 use super::{ConnectionTraffic, Loads, Note, Peaks, Sighting, lock};
@@ -79,10 +80,8 @@ struct ListedClient {
     handicap: Weight,
     /// None if its login is unknown.
     presence: Option<Arc<Presence>>,
-    history: Box<[SumsHistory; 2]>,
-    denied_before: Box<History<Loads>>,
-    pace: Box<Pace>,
-    activity: Box<Activity>,
+    sums_before: Box<[SumsHistory; 2]>,
+    history: Box<RowHistory>,
 }
 
 /// All that is known about a listed client.
@@ -257,8 +256,9 @@ impl ListedClients {
             };
             let listed = list.remove(&leaving).expect("a listed client");
             let party = Party::client(&leaving, listed.peer);
+            let now = self.reading(&listed);
             self.visitors
-                .add_displaced(&party, &listed.activity, self.forwarded(&listed));
+                .add_displaced(&party, |period| listed.history.in_slot(period, now));
             if let Some(presence) = listed.presence {
                 presence.miss(self.minute());
             }
@@ -275,9 +275,7 @@ impl ListedClients {
             handicap,
             presence: presence.cloned(),
             history: Box::default(),
-            denied_before: Box::default(),
-            pace: Box::default(),
-            activity: Box::default(),
+            sums_before: Box::default(),
         };
         list.insert(client, listed);
         self.known(index)
@@ -333,11 +331,8 @@ impl ListedClients {
         self.minute.store(minute, Relaxed);
         lock(&self.spare).begin_second();
         for listed in lock(&self.list).values_mut() {
-            let now = self.loads(listed);
-            listed
-                .pace
-                .end_second([now.sent.messages, now.received.messages], lasted);
-            listed.activity.end_second(now.since(self.denied(listed)));
+            let now = self.reading(listed);
+            listed.history.end_second(now, lasted);
         }
     }
 
@@ -347,7 +342,7 @@ impl ListedClients {
         let rows = list.iter().map(|(client, listed)| {
             (
                 Party::client(client, listed.peer),
-                listed.activity.in_slot(period, self.forwarded(listed)),
+                listed.history.in_slot(period, self.reading(listed)),
             )
         });
         self.visitors.in_slot(period, rows.collect())
@@ -359,7 +354,7 @@ impl ListedClients {
         let rows = list.iter_mut().map(|(client, listed)| {
             (
                 Party::client(client, listed.peer),
-                listed.activity.end_slot(period),
+                listed.history.end_slot(period),
             )
         });
         self.visitors.end_slot(period, rows.collect())
@@ -369,11 +364,11 @@ impl ListedClients {
     pub(super) fn begin(&self, period: Period) {
         for listed in lock(&self.list).values_mut() {
             let sums = self.sums(listed);
-            for (history, sums) in listed.history.iter_mut().zip(sums) {
+            for (history, sums) in listed.sums_before.iter_mut().zip(sums) {
                 history.begin(period, sums);
             }
-            listed.denied_before.begin(period, self.denied(listed));
-            listed.pace.begin(period);
+            let now = self.reading(listed);
+            listed.history.begin(period, now);
             if period == Period::Hour {
                 listed.handicap.forget(self.claim(listed).weight);
             }
@@ -385,7 +380,7 @@ impl ListedClients {
         let list = lock(&self.list);
         let clients = list.iter().map(|(client, listed)| {
             let [sent, received] = self.sums(listed);
-            let [sent_before, received_before] = &*listed.history;
+            let [sent_before, received_before] = &*listed.sums_before;
             let sums = ClientSums {
                 client: client.clone(),
                 peer: listed.peer,
@@ -396,17 +391,15 @@ impl ListedClients {
                 .get(listed.index)
                 .map(|it| lock(&it.peaks).clone());
             let missed_at = listed.presence.as_deref().map_or(0, Presence::missed_at);
+            let now = self.reading(listed);
 
             ClientRow {
                 sums,
                 peaks: largest.unwrap_or_default(),
-                busiest: listed.pace.busiest([sent.messages(), received.messages()]),
-                recent: Recent {
-                    loads: listed.activity.recent(self.forwarded(listed)),
-                    denied: listed.denied_before.loads(self.denied(listed)),
-                    is_partial: may_cover(missed_at, self.minute()),
-                    ..Recent::default()
-                },
+                busiest: listed.history.busiest(now),
+                recent: listed
+                    .history
+                    .recent(now, may_cover(missed_at, self.minute())),
             }
         });
         clients.collect()
@@ -417,23 +410,16 @@ impl ListedClients {
         counters.map(ClientCounters::sums).unwrap_or_default()
     }
 
-    fn loads(&self, listed: &ListedClient) -> Loads {
-        Loads::of_sums(self.sums(listed))
-    }
-
-    fn denied(&self, listed: &ListedClient) -> Loads {
+    fn reading(&self, listed: &ListedClient) -> RowReading {
         let counters = self.counters.get(listed.index);
-        counters
-            .map(|counters| counters.denied.read())
-            .unwrap_or_default()
-    }
-
-    fn forwarded(&self, listed: &ListedClient) -> Loads {
-        self.loads(listed).since(self.denied(listed))
+        counters.map_or_else(RowReading::default, |counters| RowReading {
+            all: Loads::of_sums(counters.sums()),
+            denied: counters.denied.read(),
+        })
     }
 
     fn claim(&self, listed: &ListedClient) -> Claim {
-        let counted = self.loads(listed).total();
+        let counted = Loads::of_sums(self.sums(listed)).total();
         let weight = listed.handicap.plus(counted);
         let counters = self.counters.get(listed.index);
         let [largest_sent, _] = counters.map_or([0; 2], |it| lock(&it.peaks).sizes());

@@ -94,58 +94,65 @@ impl Traffic {
         self.earlier.get().map(|earlier| earlier.starts.clone())
     }
 
-    pub(super) fn with_earlier_clients(&self, mut rows: Vec<ClientRow>) -> Vec<ClientRow> {
-        let Some(earlier) = self.earlier.get() else {
-            return rows;
-        };
-
-        let most = MOST_CLIENTS.max(rows.len() + MIN_EARLIER_ROWS);
-        let listed = positions(rows.iter().map(|row| row.sums.client.clone()));
-        for (client, peer, peaks) in &earlier.clients {
-            if let Some(row) = listed.get(client).and_then(|&at| rows.get_mut(at)) {
-                peaks.sightings().for_each(|seen| row.peaks.add(seen));
-            } else if rows.len() < most {
-                rows.push(ClientRow {
-                    sums: ClientSums {
-                        client: client.clone(),
-                        peer: *peer,
-                        sums: Default::default(),
-                    },
-                    peaks: peaks.clone(),
-                    busiest: Default::default(),
-                    recent: Default::default(),
-                });
-            }
-        }
-        rows
+    pub(super) fn with_earlier_clients(&self, rows: Vec<ClientRow>) -> Vec<ClientRow> {
+        let stored = self
+            .earlier
+            .get()
+            .into_iter()
+            .flat_map(|earlier| &earlier.clients);
+        let earlier = stored.map(|(client, peer, peaks)| ClientRow {
+            sums: ClientSums {
+                client: client.clone(),
+                peer: *peer,
+                sums: Default::default(),
+            },
+            peaks: peaks.clone(),
+            busiest: Default::default(),
+            recent: Default::default(),
+        });
+        joined(rows, earlier, MOST_CLIENTS, |row| {
+            (&row.sums.client, &mut row.peaks)
+        })
     }
 
-    pub(super) fn with_earlier_users(&self, mut rows: Vec<UserSums>) -> Vec<UserSums> {
-        let Some(earlier) = self.earlier.get() else {
-            return rows;
-        };
-
-        let most = MAX_USERS.max(rows.len() + MIN_EARLIER_ROWS);
-        let listed = positions(rows.iter().map(|row| row.name.clone()));
-        for (name, peaks) in &earlier.users {
-            if let Some(row) = listed.get(name).and_then(|&at| rows.get_mut(at)) {
-                peaks.sightings().for_each(|seen| row.peaks.add(seen));
-            } else if rows.len() < most {
-                rows.push(UserSums {
-                    name: name.clone(),
-                    peaks: peaks.clone(),
-                    counts: Default::default(),
-                    busiest: Default::default(),
-                    recent: Default::default(),
-                });
-            }
-        }
-        rows
+    pub(super) fn with_earlier_users(&self, rows: Vec<UserSums>) -> Vec<UserSums> {
+        let stored = self
+            .earlier
+            .get()
+            .into_iter()
+            .flat_map(|earlier| &earlier.users);
+        let earlier = stored.map(|(name, peaks)| UserSums {
+            name: name.clone(),
+            peaks: peaks.clone(),
+            counts: Default::default(),
+            busiest: Default::default(),
+            recent: Default::default(),
+        });
+        joined(rows, earlier, MAX_USERS, |row| (&row.name, &mut row.peaks))
     }
 }
 
-fn positions<K: Hash + Eq>(keys: impl Iterator<Item = K>) -> HashMap<K, usize> {
-    keys.zip(0..).collect()
+/// Adds the peaks of each earlier row to the row with its name. Without one, it is added itself while there is room.
+fn joined<Row, Name: Clone + Hash + Eq>(
+    mut rows: Vec<Row>,
+    earlier: impl Iterator<Item = Row>,
+    table_size: usize,
+    name_and_peaks: fn(&mut Row) -> (&Name, &mut Peaks),
+) -> Vec<Row> {
+    let most = table_size.max(rows.len() + MIN_EARLIER_ROWS);
+    let names = rows.iter_mut().map(|row| name_and_peaks(row).0.clone());
+    let positions = HashMap::<_, usize>::from_iter(names.zip(0..));
+
+    for mut old in earlier {
+        let (name, peaks) = name_and_peaks(&mut old);
+        if let Some(row) = positions.get(name).and_then(|&at| rows.get_mut(at)) {
+            let (_, own) = name_and_peaks(row);
+            peaks.sightings().for_each(|seen| own.add(seen));
+        } else if rows.len() < most {
+            rows.push(old);
+        }
+    }
+    rows
 }
 
 /// A fleet fills the tables right after a start, and must not hide the rare senders of the largest messages.

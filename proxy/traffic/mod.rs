@@ -41,6 +41,7 @@ mod problem_kind;
 mod problems;
 mod repeats;
 pub(crate) mod replay;
+mod row_history;
 mod rule_sizes;
 mod sampler;
 pub(crate) mod shape;

@@ -7,6 +7,7 @@ use gate::{Direction, Meter};
 
 use super::figures::SharedLoads;
 use super::histogram::plausible;
+use super::row_history::RowReading;
 use super::{ByDirection, Load, Loads, Tally};
 
 pub(super) type Counts<T = u64> = ByDirection<Tally<T>>;
@@ -117,11 +118,6 @@ impl Counters {
         self.map(|counter| counter.load(Relaxed))
     }
 
-    /// The numbers of messages, by direction.
-    pub(super) fn messages(&self) -> [u64; 2] {
-        Direction::ALL.map(|direction| self.counts.of(direction).messages.load(Relaxed))
-    }
-
     pub(super) fn loads(&self) -> Loads {
         let counts = self.read();
         Loads::new(|direction| {
@@ -132,8 +128,11 @@ impl Counters {
         })
     }
 
-    pub(super) fn forwarded(&self) -> Loads {
-        self.loads().since(self.denied.read())
+    pub(super) fn reading(&self) -> RowReading {
+        RowReading {
+            all: self.loads(),
+            denied: self.denied.read(),
+        }
     }
 
     /// Begins at zero, and returns the earlier counts.

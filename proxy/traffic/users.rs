@@ -10,15 +10,16 @@ use std::time::Duration;
 
 use gate::Direction;
 
-use super::activity::{Activity, Recent};
+use super::activity::Recent;
 use super::histogram::plausible;
 use super::history::{History, Period, may_cover};
-use super::pace::{Busiest, Pace};
+use super::pace::Busiest;
+use super::row_history::RowHistory;
 use super::sampler::RENEWAL;
 use super::timeline::{Displaced, Party, Ranked};
 use super::user_counters::{Counters, Counts, UserCounters};
 use super::weight::{Weight, lightest};
-use super::{Figures, Load, Loads, Note, Peaks, Sighting, Tally};
+use super::{Figures, Load, Note, Peaks, Sighting, Tally};
 
 /// The listed users. Clients without a user name share the empty name.
 #[derive(Debug, Default)]
@@ -47,13 +48,11 @@ struct ListedUser {
     /// Its weight minus its counts: an estimate of its traffic before it was listed, without that of long ago.
     handicap: Weight,
     peaks: Peaks,
-    history: History<Counts>,
-    denied_before: History<Loads>,
+    counts_before: History<Counts>,
+    history: RowHistory,
     /// The last minute whose messages it may lack.
     missed_at: u32,
     has_several_vhosts: bool,
-    pace: Pace,
-    activity: Activity,
 }
 
 /// The messages of a listed user.
@@ -72,12 +71,10 @@ impl ListedUser {
             counters: Counters::of_row(),
             handicap,
             peaks: Peaks::default(),
-            history: History::default(),
-            denied_before: History::default(),
+            counts_before: History::default(),
+            history: RowHistory::default(),
             missed_at: 0,
             has_several_vhosts: false,
-            pace: Pace::default(),
-            activity: Activity::default(),
         })
     }
 
@@ -86,7 +83,7 @@ impl ListedUser {
     }
 
     fn latest(&self) -> Figures<Tally> {
-        let (now, earliest) = (self.counters.read(), self.history.earliest());
+        let (now, earliest) = (self.counters.read(), self.counts_before.earliest());
         Figures::new(|direction| {
             earliest
                 .map(|earlier| since(*earlier.of(direction), *now.of(direction)))
@@ -155,8 +152,7 @@ impl ListedUsers {
 
         if !is_shared {
             if has_waited {
-                user.pace.skip(own.messages());
-                user.activity.skip(own.forwarded());
+                user.history.skip(own.reading());
             }
             own.move_into(&user.counters, period);
             *own = Arc::clone(&user.counters);
@@ -227,11 +223,10 @@ impl ListedUsers {
     }
 
     fn unlist(&mut self, name: Box<str>, user: &ListedUser) {
-        self.displaced.add(
-            &Party::User(name.into()),
-            &user.activity,
-            user.counters.forwarded(),
-        );
+        let now = user.counters.reading();
+        self.displaced.add(&Party::User(name.into()), |period| {
+            user.history.in_slot(period, now)
+        });
         user.counters.unlist(self.periods + 1);
         self.missed_at = self.minute.max(1);
     }
@@ -245,7 +240,7 @@ impl ListedUsers {
             .map(|(name, user)| {
                 (
                     Party::User(name.to_string()),
-                    user.activity.in_slot(period, user.counters.forwarded()),
+                    user.history.in_slot(period, user.counters.reading()),
                 )
             });
         self.displaced.in_slot(period, rows.collect())
@@ -254,12 +249,8 @@ impl ListedUsers {
     /// Begins the next slot, and returns the users of the one that ends.
     pub(super) fn end_slot(&mut self, period: Period) -> Ranked {
         let rows = self.largest.iter_mut().chain(&mut self.heaviest);
-        let rows = rows.map(|(name, user)| {
-            (
-                Party::User(name.to_string()),
-                user.activity.end_slot(period),
-            )
-        });
+        let rows =
+            rows.map(|(name, user)| (Party::User(name.to_string()), user.history.end_slot(period)));
         self.displaced.end_slot(period, rows.collect())
     }
 
@@ -267,8 +258,7 @@ impl ListedUsers {
     pub(super) fn end_second(&mut self, lasted: Duration, minute: u32) {
         self.minute = minute;
         for user in self.largest.values_mut().chain(self.heaviest.values_mut()) {
-            user.pace.end_second(user.counters.messages(), lasted);
-            user.activity.end_second(user.counters.forwarded());
+            user.history.end_second(user.counters.reading(), lasted);
         }
     }
 
@@ -279,10 +269,8 @@ impl ListedUsers {
         self.periods += u64::from(period == Period::Hour);
         for rows in [&mut self.largest, &mut self.heaviest] {
             rows.retain(|_, user| {
-                user.history.begin(period, user.counters.read());
-                user.denied_before
-                    .begin(period, user.counters.denied.read());
-                user.pace.begin(period);
+                user.counts_before.begin(period, user.counters.read());
+                user.history.begin(period, user.counters.reading());
                 if period == Period::Hour {
                     let weight = user.weight();
                     user.handicap.forget(weight);
@@ -301,13 +289,13 @@ impl ListedUsers {
                 name: name.to_string(),
                 peaks: user.peaks.clone(),
                 counts: user.latest(),
-                busiest: user.pace.busiest(user.counters.messages()),
+                busiest: user.history.busiest(user.counters.reading()),
                 recent: Recent {
-                    loads: user.activity.recent(user.counters.forwarded()),
-                    denied: user.denied_before.loads(user.counters.denied.read()),
-                    is_partial: may_cover(user.missed_at, self.minute),
-                    logins: None,
                     has_several_vhosts: user.has_several_vhosts,
+                    ..user.history.recent(
+                        user.counters.reading(),
+                        may_cover(user.missed_at, self.minute),
+                    )
                 },
             });
         users.collect()

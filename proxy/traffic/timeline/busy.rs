@@ -7,7 +7,6 @@ use std::net::IpAddr;
 use gate::Direction;
 
 use crate::names::{ClientKey, MARK};
-use crate::traffic::activity::Activity;
 use crate::traffic::history::Period;
 use crate::traffic::{ByDirection, BySpan, Load, Loads};
 
@@ -89,11 +88,11 @@ impl Party {
 pub(in crate::traffic) struct Displaced(BySpan<Vec<(Party, Loads)>>);
 
 impl Displaced {
-    /// Keeps what a row has counted in the current slots. `now` is the last reading of its counters.
-    pub(in crate::traffic) fn add(&mut self, party: &Party, activity: &Activity, now: Loads) {
+    /// Keeps what a row has counted in the current slots.
+    pub(in crate::traffic) fn add(&mut self, party: &Party, in_slot: impl Fn(Period) -> Loads) {
         for period in Period::ALL {
             let list = self.0.of_mut(period);
-            add_to(list, party, activity.in_slot(period, now));
+            add_to(list, party, in_slot(period));
             if list.len() >= MAX_DISPLACED {
                 let kept = Direction::ALL.map(|it| busiest(list, it)).concat();
                 let all = std::mem::take(list).into_iter().enumerate();

@@ -9,7 +9,6 @@ use std::sync::{Arc, Mutex};
 
 use super::{Displaced, Party, Ranked};
 use crate::lock::lock;
-use crate::traffic::activity::Activity;
 use crate::traffic::figures::SharedLoads;
 use crate::traffic::history::Period;
 use crate::traffic::{Load, Loads};
@@ -85,8 +84,12 @@ impl Visitors {
     }
 
     /// See [`Displaced::add`].
-    pub(in crate::traffic) fn add_displaced(&self, party: &Party, activity: &Activity, now: Loads) {
-        lock(&self.list).displaced.add(party, activity, now);
+    pub(in crate::traffic) fn add_displaced(
+        &self,
+        party: &Party,
+        in_slot: impl Fn(Period) -> Loads,
+    ) {
+        lock(&self.list).displaced.add(party, in_slot);
     }
 
     /// The clients of the current slot: these with a row, and the known others.
@@ -172,8 +175,8 @@ impl VisitorList {
     fn remove(&mut self, index: usize) {
         let (party, visitor) = self.current.swap_remove(index);
         visitor.has_left.store(true, Relaxed);
-        self.displaced
-            .add(&party, &Activity::default(), visitor.loads.read());
+        let loads = visitor.loads.read();
+        self.displaced.add(&party, |_| loads);
     }
 }
 
