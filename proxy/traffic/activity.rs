@@ -3,7 +3,7 @@
 //! Both are differences to earlier readings of counters that exist anyway, so a message costs nothing.
 
 use super::history::Period;
-use super::{BySpan, Figures, Load, Loads, LoginFigures};
+use super::{Figures, Latest, Load, Loads, LoginFigures};
 
 /// What only a running sizegate knows about a client or a user.
 #[derive(Clone, Copy, Debug, Default)]
@@ -13,7 +13,7 @@ pub(crate) struct Recent {
     /// The messages that were really refused, and not forwarded by a dry run.
     pub(crate) denied: Figures<Load>,
     /// Whether its sums may lack messages from a time without a row.
-    pub(crate) is_partial: BySpan<bool>,
+    pub(crate) is_partial: Latest<bool>,
     pub(crate) logins: Option<LoginFigures>,
     /// Whether it is a user with messages in several vhosts.
     pub(crate) has_several_vhosts: bool,
@@ -23,7 +23,7 @@ pub(crate) struct Recent {
 #[derive(Debug, Default)]
 pub(super) struct Activity {
     seconds: LastSeconds<Loads>,
-    before_slot: BySpan<Loads>,
+    before_slot: Latest<Loads>,
 }
 
 impl Activity {
@@ -39,7 +39,7 @@ impl Activity {
 
     /// Leaves out messages that were added to the counters now, but have passed earlier.
     pub(super) fn skip(&mut self, earlier: Loads) {
-        let BySpan { hour, day } = &mut self.before_slot;
+        let Latest { hour, day } = &mut self.before_slot;
         for reading in self.seconds.0.iter_mut().chain([hour, day]) {
             *reading = reading.plus(earlier);
         }

@@ -30,7 +30,7 @@ use super::pace::Busiest;
 use super::row_history::{RowHistory, RowReading};
 use super::timeline::{Party, Ranked, Visitors};
 use super::weight::{Contribution, Shares, Weight, lightest};
-use super::{ConnectionTraffic, Loads, Note, Peaks, Sighting, lock};
+use super::{ConnectionTraffic, Figures, Loads, Note, Peaks, Sighting, lock};
 use crate::names::ClientKey;
 use crate::names::ConnectionFields;
 
@@ -105,6 +105,10 @@ pub struct ClientSums {
 }
 
 impl ClientSums {
+    pub(crate) fn figures(&self) -> Figures<Sums> {
+        self.sums.into()
+    }
+
     /// Its messages in one direction, for the last hour and the last day.
     pub fn latest(&self, direction: Direction) -> [Sums; 2] {
         let [sent, received] = self.sums;
@@ -384,7 +388,11 @@ impl ListedClients {
             let sums = ClientSums {
                 client: client.clone(),
                 peer: listed.peer,
-                sums: [sent_before.latest(sent), received_before.latest(received)],
+                sums: Figures {
+                    sent: sent_before.latest(sent),
+                    received: received_before.latest(received),
+                }
+                .into(),
             };
             let largest = self
                 .counters

@@ -9,7 +9,7 @@ use super::histogram::plausible;
 use super::history::{Period, Sums};
 
 /// A value for each direction, for the last hour and for the last day.
-pub(crate) type Figures<T> = ByDirection<BySpan<T>>;
+pub(crate) type Figures<T> = ByDirection<Latest<T>>;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ByDirection<T> {
@@ -17,10 +17,13 @@ pub(crate) struct ByDirection<T> {
     pub(crate) received: T,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct BySpan<T> {
-    pub(crate) hour: T,
-    pub(crate) day: T,
+/// A value for the last hour and one for the last day.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Latest<T> {
+    /// For the last hour.
+    pub hour: T,
+    /// For the last day.
+    pub day: T,
 }
 
 /// Some messages.
@@ -130,7 +133,21 @@ impl Loads {
     }
 }
 
-impl<T> BySpan<T> {
+impl<T> Latest<T> {
+    pub(super) fn new(value: impl Fn(Period) -> T) -> Self {
+        Self {
+            hour: value(Period::Hour),
+            day: value(Period::Day),
+        }
+    }
+
+    pub(crate) fn map<S>(self, convert: impl Fn(T) -> S) -> Latest<S> {
+        Latest {
+            hour: convert(self.hour),
+            day: convert(self.day),
+        }
+    }
+
     pub(super) fn of(&self, period: Period) -> &T {
         match period {
             Period::Hour => &self.hour,
@@ -164,11 +181,15 @@ impl<T> ByDirection<T> {
 }
 
 impl<T: Copy> Figures<T> {
+    pub(crate) fn map<S>(self, convert: impl Fn(T) -> S) -> Figures<S> {
+        Figures::new(|direction| self.of(direction).map(&convert))
+    }
+
     /// Combines each figure with its counterpart.
     pub(crate) fn join(self, other: Self, join: impl Fn(T, T) -> T) -> Self {
         Self::new(|direction| {
             let (own, other) = (self.of(direction), other.of(direction));
-            BySpan {
+            Latest {
                 hour: join(own.hour, other.hour),
                 day: join(own.day, other.day),
             }
@@ -176,18 +197,13 @@ impl<T: Copy> Figures<T> {
     }
 }
 
-impl<T> From<[T; 2]> for BySpan<T> {
-    fn from([hour, day]: [T; 2]) -> Self {
-        Self { hour, day }
-    }
-}
-
 /// The released items have arrays.
 impl<T> From<[[T; 2]; 2]> for Figures<T> {
     fn from([sent, received]: [[T; 2]; 2]) -> Self {
+        let spans = |[hour, day]: [T; 2]| Latest { hour, day };
         Self {
-            sent: sent.into(),
-            received: received.into(),
+            sent: spans(sent),
+            received: spans(received),
         }
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use gate::Histogram;
 
-use super::{BySpan, Figures, Load, Loads};
+use super::{Figures, Latest, Load, Loads};
 
 /// Messages in one direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -85,9 +85,12 @@ impl<T: Copy> History<T> {
     }
 
     /// The sums before the last hour and before the last day.
-    pub(super) fn earliest(&self) -> [T; 2] {
+    pub(super) fn earliest(&self) -> Latest<T> {
         let ([.., hour], [.., day]) = (&self.hour, &self.day);
-        [*hour, *day]
+        Latest {
+            hour: *hour,
+            day: *day,
+        }
     }
 }
 
@@ -101,8 +104,12 @@ impl History<u64> {
     }
 
     /// The highest value of the last hour and of the last day.
-    pub(super) fn highest(&self) -> [u64; 2] {
-        [&self.hour[..], &self.day[..]].map(|slots| slots.iter().copied().max().unwrap_or(0))
+    pub(super) fn highest(&self) -> Latest<u64> {
+        Latest {
+            hour: &self.hour[..],
+            day: &self.day[..],
+        }
+        .map(|slots| slots.iter().copied().max().unwrap_or(0))
     }
 }
 
@@ -112,7 +119,6 @@ impl History<Loads> {
         Figures::new(|direction| {
             self.earliest()
                 .map(|earlier| *now.since(earlier).of(direction))
-                .into()
         })
     }
 }
@@ -146,27 +152,27 @@ impl SumsHistory {
     }
 
     /// The messages of the last hour and of the last day.
-    pub(super) fn latest(&self, now: Sums) -> [Sums; 2] {
-        let mut hour = Sums::default();
-        let mut day = Sums::default();
-        [hour.bytes, day.bytes] = self.bytes.earliest();
-        [hour.refused, day.refused] = self.refused.earliest();
-
-        for (bucket, history) in &self.counts {
-            if let (Some(hour), Some(day)) =
-                (hour.counts.get_mut(*bucket), day.counts.get_mut(*bucket))
-            {
-                [*hour, *day] = history.earliest();
+    pub(super) fn latest(&self, now: Sums) -> Latest<Sums> {
+        Latest::new(|period| {
+            let mut earlier = Sums {
+                bytes: *self.bytes.earliest().of(period),
+                refused: *self.refused.earliest().of(period),
+                ..Sums::default()
+            };
+            for (bucket, history) in &self.counts {
+                if let Some(count) = earlier.counts.get_mut(*bucket) {
+                    *count = *history.earliest().of(period);
+                }
             }
-        }
-        [now - hour, now - day]
+            now - earlier
+        })
     }
 }
 
 /// Whether the sums of each span may include the minute `then`. Minutes count from 1, and 0 is never.
-pub(super) fn may_cover(then: u32, now: u32) -> BySpan<bool> {
+pub(super) fn may_cover(then: u32, now: u32) -> Latest<bool> {
     let seconds = u64::from(now.saturating_sub(then)) * 60;
-    BySpan {
+    Latest {
         hour: then > 0 && seconds <= HOUR_PERIODS as u64 * Period::Hour.seconds(),
         day: then > 0 && seconds <= DAY_PERIODS as u64 * Period::Day.seconds(),
     }

@@ -71,7 +71,8 @@ pub(crate) use classes::{
 pub use clients::ClientSums;
 pub(crate) use clients::{ClientRow, MOST_CLIENTS};
 pub(crate) use earlier::{EarlierStarts, EarlierTables};
-pub(crate) use figures::{ByDirection, BySpan, Figures, Load, Loads, Tally};
+pub use figures::Latest;
+pub(crate) use figures::{ByDirection, Figures, Load, Loads, Tally};
 pub(crate) use histogram::SizeHistogram;
 pub use history::Sums;
 pub(crate) use latest::MOST_MESSAGES;
@@ -451,7 +452,12 @@ impl Traffic {
     /// What the sums of the last hour and the last day cover: at least that time, and at most a third or a
     /// sixth more.
     pub fn covered(&self) -> [Duration; 2] {
-        Period::ALL.map(|period| period.covered(self.uptime()))
+        let Latest { hour, day } = self.covered_spans();
+        [hour, day]
+    }
+
+    pub(crate) fn covered_spans(&self) -> Latest<Duration> {
+        Latest::new(|period| period.covered(self.uptime()))
     }
 
     /// The messages of all clients in the last hour and the last day, by direction, from those since the

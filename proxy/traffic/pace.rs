@@ -48,11 +48,13 @@ impl Pace {
     /// The current second counts too.
     pub(super) fn busiest(&self, [sent, received]: [u64; 2]) -> Busiest {
         let [to_broker, to_client] = &self.0;
-        [(to_broker, sent), (to_client, received)]
-            .map(|(pace, messages)| {
-                let current = messages.saturating_sub(pace.earlier);
-                pace.busiest.highest().map(|most| most.max(current))
-            })
-            .into()
+        let most = |pace: &DirectionPace, messages: u64| {
+            let current = messages.saturating_sub(pace.earlier);
+            pace.busiest.highest().map(|most| most.max(current))
+        };
+        Busiest {
+            sent: most(to_broker, sent),
+            received: most(to_client, received),
+        }
     }
 }

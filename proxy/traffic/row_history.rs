@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::activity::{Activity, Recent};
 use super::history::{History, Period};
 use super::pace::{Busiest, Pace};
-use super::{BySpan, Loads};
+use super::{Latest, Loads};
 
 #[derive(Debug, Default)]
 pub(super) struct RowHistory {
@@ -58,7 +58,7 @@ impl RowHistory {
         self.pace.busiest(now.messages())
     }
 
-    pub(super) fn recent(&self, now: RowReading, is_partial: BySpan<bool>) -> Recent {
+    pub(super) fn recent(&self, now: RowReading, is_partial: Latest<bool>) -> Recent {
         Recent {
             loads: self.activity.recent(now.forwarded()),
             denied: self.denied_before.loads(now.denied),

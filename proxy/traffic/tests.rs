@@ -128,7 +128,7 @@ fn a_user_that_joins_the_list_late_has_not_sent_all_its_messages_in_that_second(
     let late = users.iter().find(|it| it.name == "late").unwrap();
     assert_eq!(
         (late.counts.sent.hour.messages, late.busiest.sent),
-        (4, BySpan::default())
+        (4, Latest::default())
     );
 }
 

@@ -67,16 +67,16 @@ impl Totals {
     pub(super) fn all(&self, [sent, received]: [Sums; 2]) -> Figures<Sums> {
         let [to_broker, to_client] = &self.directions;
         Figures {
-            sent: to_broker.all_before.latest(sent).into(),
-            received: to_client.all_before.latest(received).into(),
+            sent: to_broker.all_before.latest(sent),
+            received: to_client.all_before.latest(received),
         }
     }
 
     /// The messages over the default limit by direction, for the last hour and the last day.
     pub(super) fn over_default(&self) -> Figures<Sums> {
         let directions = self.directions.each_ref();
-        directions
-            .map(|totals| totals.over_default_before.latest(totals.over_default))
-            .into()
+        let [sent, received] =
+            directions.map(|totals| totals.over_default_before.latest(totals.over_default));
+        Figures { sent, received }
     }
 }

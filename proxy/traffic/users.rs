@@ -85,9 +85,7 @@ impl ListedUser {
     fn latest(&self) -> Figures<Tally> {
         let (now, earliest) = (self.counters.read(), self.counts_before.earliest());
         Figures::new(|direction| {
-            earliest
-                .map(|earlier| since(*earlier.of(direction), *now.of(direction)))
-                .into()
+            earliest.map(|earlier| since(*earlier.of(direction), *now.of(direction)))
         })
     }
 }

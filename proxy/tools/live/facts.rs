@@ -87,7 +87,7 @@ impl Facts {
             live: Some(traffic.live_figures()),
             uptime: traffic.uptime(),
             earlier_starts: traffic.earlier_starts(),
-            covered: traffic.covered(),
+            covered: traffic.covered_spans(),
             is_broker_reachable: self.services.metrics.is_upstream_up(),
             is_dry_run: policy.mode() == Mode::DryRun,
             connections: self.services.metrics.active_connections(),

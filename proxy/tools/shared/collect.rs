@@ -25,7 +25,7 @@ use crate::telemetry::{ClientKey, ClientSums, NotedMessage, Sums};
 use crate::tools::suggest::{Suggested, Watched, suggest};
 use crate::traffic::replay::Judge;
 use crate::traffic::{
-    ByDirection, BySpan, ClientRow, MOST_CLIENTS, MOST_MESSAGES, Note, Peak, Peaks, ProblemKind,
+    ByDirection, ClientRow, MOST_CLIENTS, MOST_MESSAGES, Note, Peak, Peaks, ProblemKind,
     ProblemReport,
 };
 
@@ -94,14 +94,12 @@ pub(crate) fn full_report(
         no_match_notes: Vec::new(),
         blocked_reason: None,
         search: Search::default(),
-        denied: observed.live.as_ref().map(|live| {
-            ByDirection::new(|direction| Latest::of(*live.denied.of(direction), |load| load))
-        }),
+        denied: observed.live.as_ref().map(|live| live.denied),
         report: LiveReport {
             version: observed.version.clone(),
             listen: observed.listen.clone(),
             uptime_seconds: observed.uptime.as_secs(),
-            covered_seconds: Latest::of(observed.covered, |covered| covered.as_secs()),
+            covered_seconds: observed.covered.map(|covered| covered.as_secs()),
             broker_reachable: observed.is_broker_reachable,
             dry_run: observed.is_dry_run,
             connections: observed.connections,
@@ -255,8 +253,7 @@ impl Reporter<'_> {
                 .is_some_and(|(limit, is_everywhere)| is_everywhere && limit == **default)
         });
         let sums = affected.fold(Sums::default(), |sums, row| {
-            let [_, day] = row.sums.latest(direction);
-            sums + day
+            sums + row.sums.figures().of(direction).day
         });
         let counts = Histogram::BOUNDS.into_iter().map(|limit| sums.above(limit));
         counts.take_while(|count| *count > 0).collect()
@@ -266,7 +263,7 @@ impl Reporter<'_> {
     ///
     /// The gate reports the rule only of messages over their limit. For all others, it follows from the client,
     /// unless that has rules by address or is not listed.
-    fn direction(&self, direction: Direction, all: BySpan<Sums>) -> (DirectionReport, u64) {
+    fn direction(&self, direction: Direction, all: Latest<Sums>) -> (DirectionReport, u64) {
         let usage = self.policy.usage().filter(|it| it.direction == direction);
         let rules = usage.count() - 1;
         let default = *self.defaults.of(direction);
@@ -293,8 +290,8 @@ impl Reporter<'_> {
             .unwrap_or(u64::MAX);
         let over_default = *self.observed.over_default.of(direction);
 
-        let refusals = |limit: u64, span: fn(BySpan<Sums>) -> Sums, covered: Duration| {
-            let of = |client: &ClientSums| span(client.latest(direction).into());
+        let refusals = |limit: u64, span: fn(Latest<Sums>) -> Sums, covered: Duration| {
+            let of = |client: &ClientSums| span(*client.figures().of(direction));
             let rest = exempt
                 .iter()
                 .fold(span(all), |rest, client| rest - of(client));
@@ -318,10 +315,10 @@ impl Reporter<'_> {
             }
         };
 
-        let [hour, day] = self.observed.covered;
+        let Latest { hour, day } = self.observed.covered;
         let other_limits = Histogram::BOUNDS.map(|limit| OtherLimit {
             limit,
-            sizes: Latest::of(all, |sums| sums.up_to(limit)),
+            sizes: all.map(|sums| sums.up_to(limit)),
             refused: Latest {
                 hour: refusals(limit, |spans| spans.hour, hour),
                 day: refusals(limit, |spans| spans.day, day),
@@ -331,7 +328,7 @@ impl Reporter<'_> {
         let report = DirectionReport {
             limit: default.size.0,
             rule: default.rule.to_string(),
-            latest: Latest::of(all, count),
+            latest: all.map(count),
             other_limits: other_limits.into(),
         };
         (report, if is_exact { 0 } else { known_from })

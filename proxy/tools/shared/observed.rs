@@ -8,11 +8,11 @@ use gate::{Direction, VerdictKind};
 use super::report::{RuleReport, SourceReport};
 use crate::telemetry::{NotedMessage, Sums};
 use crate::traffic::{
-    ClientRow, EarlierStarts, Figures, LiveFigures, Note, ProblemReport, SizeClass, TimelineCopy,
-    UserSums, replay,
+    ClientRow, EarlierStarts, Figures, Latest, LiveFigures, Note, ProblemReport, SizeClass,
+    TimelineCopy, UserSums, replay,
 };
 
-/// The observations. A pair is for the last hour and the last day.
+/// The observations.
 #[derive(Debug, Default)]
 pub(crate) struct Observed {
     /// The snapshots that they come from; none for a running sizegate.
@@ -24,7 +24,7 @@ pub(crate) struct Observed {
     pub(crate) uptime: Duration,
     /// The starts whose sizes are included, but not their counts.
     pub(crate) earlier_starts: Option<EarlierStarts>,
-    pub(crate) covered: [Duration; 2],
+    pub(crate) covered: Latest<Duration>,
     pub(crate) is_broker_reachable: bool,
     /// Whether any node only observes its limits.
     pub(crate) is_dry_run: bool,

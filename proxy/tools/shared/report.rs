@@ -13,8 +13,9 @@ use super::search::{FoundBy, Search};
 use super::timeline::{Rate, SlotReport};
 pub use crate::compat::live::LiveFacts;
 use crate::tools::shared::text::json_text;
+pub use crate::traffic::Latest;
 use crate::traffic::RuleSizes;
-use crate::traffic::{ByDirection, BySpan, Load, ProblemReport, Tally};
+use crate::traffic::{ByDirection, Load, ProblemReport, Tally};
 
 /// What an operator wants to know.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -43,25 +44,6 @@ pub struct LiveReport {
     pub sent: DirectionReport,
     /// The messages that clients receive.
     pub received: DirectionReport,
-}
-
-/// A value for the last hour and one for the last day.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Latest<T> {
-    /// For the last hour.
-    pub hour: T,
-    /// For the last day.
-    pub day: T,
-}
-
-impl<T> Latest<T> {
-    pub(crate) fn of<S>(spans: impl Into<BySpan<S>>, value: impl Fn(S) -> T) -> Self {
-        let BySpan { hour, day } = spans.into();
-        Self {
-            hour: value(hour),
-            day: value(day),
-        }
-    }
 }
 
 /// The least that each span covers, in seconds, once sizegate has run for so long.

@@ -19,8 +19,8 @@ use super::report::{
 use super::timeline::Rate;
 use crate::cli::counted;
 use crate::traffic::{
-    Busiest, BySpan, ClientRow, Figures, Load, LoginFigures, MAX_USERS, MOST_CLIENTS, Note, Peaks,
-    Recent, Returning, Sighting, SizeClass, UserSums, smallest_similar,
+    Busiest, ClientRow, Figures, Load, LoginFigures, MAX_USERS, MOST_CLIENTS, Note, Peaks, Recent,
+    Returning, Sighting, SizeClass, UserSums, smallest_similar,
 };
 
 pub(super) struct Rows<'a>(pub(super) &'a Reporter<'a>);
@@ -159,13 +159,13 @@ impl Rows<'_> {
     fn user(&self, name: &str, usage: &Usage, clients: &[&ClientRow]) -> Option<GroupReport> {
         let listed = Usage::of_clients(clients);
         let is_full = self.0.observed.clients.len() >= MOST_CLIENTS;
-        let lacks = |span: fn(BySpan<Count>) -> Count| {
+        let lacks = |span: fn(Latest<Count>) -> Count| {
             let messages = |usage: &Usage| {
                 span(usage.counts.sent).messages + span(usage.counts.received).messages
             };
             is_full && (usage.recent.is_partial.day || messages(&listed) < messages(usage))
         };
-        let lacks_clients = BySpan {
+        let lacks_clients = Latest {
             hour: lacks(|counts| counts.hour),
             day: lacks(|counts| counts.day),
         };
@@ -244,7 +244,7 @@ impl Rows<'_> {
             connections: logins.map(|figures| figures.connections),
             logins: logins.map(|figures| figures.logins),
             logins_is_lower_bound: logins.is_some_and(|figures| figures.is_partial),
-            is_lower_bound: Latest::of(usage.recent.is_partial, |is_partial| is_partial),
+            is_lower_bound: usage.recent.is_partial,
             may_withhold: self.0.advertises_limits && is_told && sent.traffic.limit > 0,
             by_vhost: Vec::new(),
             found_by: Vec::new(),
@@ -275,10 +275,8 @@ impl Rows<'_> {
             limit_percent: None,
             standing: None,
             now: timeline.map(|timeline| Rate::of(*usage.recent.loads.of(direction), timeline)),
-            denied: timeline.map(|_| Latest::of(*usage.recent.denied.of(direction), |load| load)),
-            peak_messages_per_second: usage
-                .busiest
-                .map(|busiest| Latest::of(*busiest.of(direction), |most| most)),
+            denied: timeline.map(|_| *usage.recent.denied.of(direction)),
+            peak_messages_per_second: usage.busiest.map(|busiest| *busiest.of(direction)),
             over_other_limits: Vec::new(),
             traffic: with_limit(&limit, *usage.counts.of(direction)),
         })
@@ -303,8 +301,11 @@ impl Rows<'_> {
         };
         usage.peaks.add(&Sighting::of(&returning.note));
         usage.recent.logins = Some(returning.figures);
-        usage.recent.is_partial =
-            [observed.clients.len() >= MOST_CLIENTS || observed.users.len() >= MAX_USERS; 2].into();
+        let is_full = observed.clients.len() >= MOST_CLIENTS || observed.users.len() >= MAX_USERS;
+        usage.recent.is_partial = Latest {
+            hour: is_full,
+            day: is_full,
+        };
         usage
     }
 
@@ -353,17 +354,16 @@ impl Usage {
     fn of_client(row: &ClientRow) -> Self {
         Self {
             peaks: row.peaks.clone(),
-            counts: row.sums.sums.map(|spans| spans.map(count)).into(),
+            counts: row.sums.figures().map(count),
             busiest: Some(row.busiest),
             recent: row.recent,
         }
     }
 
     fn of_user(user: &UserSums) -> Self {
-        let counts: [[_; 2]; 2] = user.counts.into();
         Self {
             peaks: user.peaks.clone(),
-            counts: counts.map(|spans| spans.map(Count::of)).into(),
+            counts: user.counts.map(Count::of),
             busiest: Some(user.busiest),
             recent: user.recent,
         }
@@ -396,11 +396,11 @@ fn notes<'a>(usage: &'a Usage, clients: &'a [&ClientRow]) -> impl Iterator<Item 
         .map(|sighting| &*sighting.note)
 }
 
-fn with_limit(limit: &Limit, counts: BySpan<Count>) -> ClientDirection {
+fn with_limit(limit: &Limit, counts: Latest<Count>) -> ClientDirection {
     ClientDirection {
         limit: limit.size.0,
         rule: limit.rule.to_string(),
-        latest: Latest::of(counts, |count| count),
+        latest: counts,
     }
 }
 

@@ -9,7 +9,7 @@ use super::collect::name;
 use super::marks::NO_USER;
 use super::report::{Count, Latest};
 use super::search::FoundBy;
-use crate::traffic::{BySpan, Load, Loads, MOST_CLIENTS, Party, Slot, TimelineCopy};
+use crate::traffic::{Load, Loads, MOST_CLIENTS, Party, Slot, TimelineCopy};
 
 /// The forwarded messages, as an average of about the last ten seconds.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -103,10 +103,9 @@ pub(crate) struct BusyReport {
 
 /// `clients` is the number of listed clients.
 pub(super) fn slots(timeline: &TimelineCopy, clients: usize) -> Latest<Vec<SlotReport>> {
-    let BySpan { hour, day } = &timeline.slots;
-    Latest::of([hour, day], |slots: &Vec<Slot>| {
-        Vec::from_iter(slots.iter().map(|own| slot(own, timeline, clients)))
-    })
+    let Latest { hour, day } = &timeline.slots;
+    Latest { hour, day }
+        .map(|slots| Vec::from_iter(slots.iter().map(|own| slot(own, timeline, clients))))
 }
 
 fn slot(slot: &Slot, timeline: &TimelineCopy, clients: usize) -> SlotReport {

@@ -359,14 +359,3 @@ impl<T> Ways<T> {
         [self.sent, self.received].map(load)
     }
 }
-
-impl<T> Spans<T> {
-    pub(super) fn of<S>(values: [S; 2], store: impl Fn(S) -> T) -> Self {
-        let [hour, day] = values.map(store);
-        Self { hour, day }
-    }
-
-    pub(super) fn map<S>(self, load: impl Fn(T) -> S) -> [S; 2] {
-        [self.hour, self.day].map(load)
-    }
-}

@@ -19,8 +19,8 @@ use crate::telemetry::{ClientKey, ClientSums, NotedMessage, Sums};
 use crate::tools::shared::observed::{Observed, Oversized};
 use crate::tools::shared::report::{RuleReport, VolumeReport};
 use crate::traffic::{
-    Busiest, BySpan, ClientRow, DatedSize, EarlierStarts, Figures, MAX_SHARERS, Note, Peaks,
-    ProblemReport, RuleSizes, Sighting, SizeClass, Tally, UserSums,
+    ClientRow, DatedSize, EarlierStarts, Figures, Latest, MAX_SHARERS, Note, Peaks, ProblemReport,
+    RuleSizes, Sighting, SizeClass, Tally, UserSums,
 };
 
 /// What the other snapshots and the clock add to one snapshot.
@@ -66,7 +66,7 @@ impl Loader<'_> {
             listen: source.listen.iter().map(|it| text(it)).collect(),
             uptime: Duration::from_millis(source.uptime_ms()),
             earlier_starts: source.earlier.map(|starts| self.earlier_starts(starts)),
-            covered: source.covered.map(seconds),
+            covered: latest(source.covered).map(seconds),
             is_broker_reachable: source.broker_reachable,
             is_dry_run: snapshot.limits.dry_run,
             connections: source.connections.into(),
@@ -116,7 +116,7 @@ impl Loader<'_> {
                 sums: sums(client.sums).into(),
             },
             peaks: self.peaks(client.peaks),
-            busiest: busiest(client.busiest),
+            busiest: figures(client.busiest, identity),
             recent: Default::default(),
         }
     }
@@ -132,16 +132,16 @@ impl Loader<'_> {
             name: text(&user.name),
             peaks: self.peaks(user.peaks),
             counts: Figures {
-                sent: BySpan {
+                sent: Latest {
                     hour: tally(hour.sent),
                     day: tally(day.sent),
                 },
-                received: BySpan {
+                received: Latest {
                     hour: tally(hour.received),
                     day: tally(day.received),
                 },
             },
-            busiest: busiest(user.busiest),
+            busiest: figures(user.busiest, identity),
             recent: Default::default(),
         }
     }
@@ -312,11 +312,16 @@ fn sums(sums: Ways<Spans<format::Sums>>) -> Figures<Sums> {
         bytes: sums.bytes,
         refused: count(sums.over_limit),
     };
-    sums.map(|spans| spans.map(loaded)).into()
+    figures(sums, loaded)
 }
 
-fn busiest(busiest: Ways<Spans<u64>>) -> Busiest {
-    busiest.map(|spans| spans.map(identity)).into()
+fn figures<T, S>(stored: Ways<Spans<T>>, load: impl Fn(T) -> S) -> Figures<S> {
+    let [sent, received] = stored.map(|spans| latest(spans).map(&load));
+    Figures { sent, received }
+}
+
+fn latest<T>(Spans { hour, day }: Spans<T>) -> Latest<T> {
+    Latest { hour, day }
 }
 
 fn names(names: &format::Names) -> (ClientKey, IpAddr) {

@@ -16,7 +16,7 @@ use crate::names::without_signatures;
 use crate::telemetry::{ClientKey, NotedMessage, Sums};
 use crate::tools::shared::observed::Observed;
 use crate::tools::shared::report::{RuleReport, VolumeReport};
-use crate::traffic::{Busiest, Figures, Note, Peaks, ProblemReport, SizeClass, Tally};
+use crate::traffic::{Figures, Latest, Note, Peaks, ProblemReport, SizeClass, Tally};
 
 /// The snapshot of the process with this id.
 pub(crate) fn write(observed: &Observed, policy: &Policy, process: u64) -> String {
@@ -32,13 +32,13 @@ pub(crate) fn write(observed: &Observed, policy: &Policy, process: u64) -> Strin
     let clients = observed.clients.iter().map(|row| format::Client {
         names: names(&row.sums.client, row.sums.peer),
         sums: sums(row.sums.sums.into()),
-        busiest: busiest(row.busiest),
+        busiest: ways(row.busiest, identity),
         peaks: peaks(&row.peaks),
     });
     let users = observed.users.iter().map(|user| format::User {
         name: user.name.clone(),
         counts: counts(user.counts),
-        busiest: busiest(user.busiest),
+        busiest: ways(user.busiest, identity),
         peaks: peaks(&user.peaks),
     });
     let oversized = observed.oversized.iter().map(|entry| format::Oversized {
@@ -94,7 +94,7 @@ fn source(observed: &Observed, process: u64) -> format::Source {
                     .collect(),
                 counting_change_age: starts.counting_changed_at.map(|at| seconds(at.elapsed())),
             }),
-        covered: Spans::of(observed.covered, seconds),
+        covered: spans(observed.covered.map(seconds)),
         reload_age: observed.since_reload.map(seconds),
         connections: u32::try_from(observed.connections).unwrap_or(u32::MAX),
         broker_reachable: observed.is_broker_reachable,
@@ -148,11 +148,15 @@ fn sums(sums: Figures<Sums>) -> Ways<Spans<format::Sums>> {
             over_limit: sums.refused,
         }
     };
-    Ways::of(sums.into(), |spans| Spans::of(spans, stored))
+    ways(sums, stored)
 }
 
-fn busiest(busiest: Busiest) -> Ways<Spans<u64>> {
-    Ways::of(busiest.into(), |spans| Spans::of(spans, identity))
+fn ways<T, S>(Figures { sent, received }: Figures<T>, store: impl Fn(T) -> S) -> Ways<Spans<S>> {
+    Ways::of([sent, received], |latest| spans(latest.map(&store)))
+}
+
+fn spans<T>(Latest { hour, day }: Latest<T>) -> Spans<T> {
+    Spans { hour, day }
 }
 
 fn class(class: &SizeClass, reloads: u32) -> format::Class {

@@ -244,9 +244,8 @@ fn add_up(parts: Vec<Observed>) -> Observed {
 
     for part in parts {
         all.uptime = all.uptime.max(part.uptime);
-        for (covered, other) in all.covered.iter_mut().zip(part.covered) {
-            *covered = other.max(*covered);
-        }
+        all.covered.hour = all.covered.hour.max(part.covered.hour);
+        all.covered.day = all.covered.day.max(part.covered.day);
         all.is_broker_reachable &= part.is_broker_reachable;
         all.is_dry_run |= part.is_dry_run;
         all.connections += part.connections;
@@ -314,7 +313,7 @@ fn joined<R, K: Hash + Eq>(
 }
 
 fn add_client(row: &mut ClientRow, other: &ClientRow) {
-    row.sums.sums = add_sums(row.sums.sums.into(), other.sums.sums.into()).into();
+    row.sums.sums = add_sums(row.sums.figures(), other.sums.figures()).into();
     row.busiest = busier(row.busiest, other.busiest);
     other.peaks.sightings().for_each(|it| row.peaks.add(it));
 }

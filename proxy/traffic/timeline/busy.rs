@@ -8,7 +8,7 @@ use gate::Direction;
 
 use crate::names::{ClientKey, MARK};
 use crate::traffic::history::Period;
-use crate::traffic::{ByDirection, BySpan, Load, Loads};
+use crate::traffic::{ByDirection, Latest, Load, Loads};
 
 /// The [`BUSIEST`] by bytes and those by messages, the most bytes first.
 pub(crate) type Ranking = ByDirection<Box<[(Party, Load)]>>;
@@ -85,7 +85,7 @@ impl Party {
 
 /// The busiest of those that have lost their row during the current slots.
 #[derive(Debug, Default)]
-pub(in crate::traffic) struct Displaced(BySpan<Vec<(Party, Loads)>>);
+pub(in crate::traffic) struct Displaced(Latest<Vec<(Party, Loads)>>);
 
 impl Displaced {
     /// Keeps what a row has counted in the current slots.

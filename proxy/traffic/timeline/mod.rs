@@ -19,11 +19,11 @@ pub(super) use visitors::{Visit, Visitors};
 use super::activity::LastSeconds;
 use super::clock::WallClock;
 use super::history::{Period, Sums};
-use super::{ByDirection, BySpan, Loads, Tally};
+use super::{ByDirection, Latest, Loads, Tally};
 
 #[derive(Debug, Default)]
 pub(super) struct Timeline {
-    tracks: BySpan<Track>,
+    tracks: Latest<Track>,
     /// The uptime, and the forwarded messages of all clients until then.
     seconds: LastSeconds<(Duration, Loads)>,
 }
@@ -89,7 +89,7 @@ impl Reading {
 #[derive(Debug)]
 pub(crate) struct TimelineCopy {
     /// The oldest first, and the current one last.
-    pub(crate) slots: BySpan<Vec<Slot>>,
+    pub(crate) slots: Latest<Vec<Slot>>,
     /// The messages of all clients in the last seconds.
     pub(crate) recent: Loads,
     /// The time that `recent` covers, here and in each row.
@@ -126,14 +126,14 @@ impl Timeline {
         all: Reading,
         busy: impl Fn(Period) -> Rankings,
     ) -> TimelineCopy {
-        let slots = Period::ALL.map(|period| {
+        let slots = Latest::new(|period| {
             let track = self.tracks.of(period);
             let current = track.current_slot(period, clock, all, busy(period));
             Vec::from_iter(track.ended.iter().cloned().chain([current]))
         });
         let (then, earlier) = self.seconds.oldest();
         TimelineCopy {
-            slots: slots.into(),
+            slots,
             recent: all.forwarded().since(earlier),
             recent_time: uptime.saturating_sub(then),
             uptime,
@@ -152,7 +152,7 @@ impl Timeline {
     }
 
     fn parties(&mut self) -> impl Iterator<Item = &mut Party> {
-        let BySpan { hour, day } = &mut self.tracks;
+        let Latest { hour, day } = &mut self.tracks;
         let slots = hour.ended.iter_mut().chain(&mut day.ended);
         slots
             .flat_map(|slot| [&mut slot.busy.users, &mut slot.busy.clients])
