@@ -5,7 +5,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use gate::internal::{JudgedMessage, set_by};
 use gate::policy::{AddressSyntax, Verdict};
-use gate::{Direction, VerdictKind};
+use gate::{Direction, Meter, VerdictKind};
 use tokio::time::{Instant, advance};
 
 use super::shared::collect::Suggestion;
@@ -45,6 +45,16 @@ impl TestSite {
         address: &str,
         sizes: &[u64],
     ) {
+        self.turn(names, direction, sizes.iter().map(|size| (address, *size)));
+    }
+
+    /// One turn with several addresses.
+    pub(crate) fn turn<'a>(
+        &mut self,
+        names: [&str; 3],
+        direction: Direction,
+        messages: impl IntoIterator<Item = (&'a str, u64)>,
+    ) {
         let mut fields = fields_of("");
         let who = &mut fields.identity;
         [who.vhost, who.user, who.client] =
@@ -56,7 +66,6 @@ impl TestSite {
             .current()
             .policy
             .identify(who, self.syntax);
-        let limit = limits.limit(direction, address.as_bytes());
         let traffic = facts.services.traffic();
         let connection = self
             .connections
@@ -67,8 +76,12 @@ impl TestSite {
                 connection
             });
 
-        let mut meter = traffic.meter(connection);
-        for &size in sizes {
+        let mut meter = Meter {
+            noted_from: traffic.begin_turn(connection),
+            ..Meter::default()
+        };
+        for (address, size) in messages {
+            let limit = limits.limit(direction, address.as_bytes());
             let verdict = match limits.weigh(limit, size) {
                 Verdict::Allowed => VerdictKind::Allowed,
                 Verdict::Denied(_) => VerdictKind::Denied,

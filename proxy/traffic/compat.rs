@@ -11,7 +11,7 @@ impl Traffic {
     #[inline]
     pub fn meter(&self, connection: &mut ConnectionTraffic) -> Meter {
         Meter {
-            noted_from: self.begin_turn(connection),
+            noted_from: self.begin_sampling(connection),
             ..Meter::default()
         }
     }

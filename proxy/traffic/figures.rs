@@ -83,6 +83,10 @@ impl Load {
         self.join(more, u64::saturating_add)
     }
 
+    pub(super) fn since(self, earlier: Self) -> Self {
+        self.join(earlier, u64::saturating_sub)
+    }
+
     fn join(self, other: Self, join: fn(u64, u64) -> u64) -> Self {
         Self {
             messages: join(self.messages, other.messages),

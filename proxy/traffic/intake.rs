@@ -10,6 +10,7 @@
 //! ```
 //!
 //! A message over its limit always becomes a sample. An allowed one that does not costs no allocation and no lock.
+//! The [`addresses`](super::addresses) draw sent messages by themselves, because their estimate must be unbiased.
 //!
 //! Anybody can claim a user name, so a note reaches the users and the size classes only after the broker has
 //! accepted its client. An MQTT client may publish before that; its largest notes wait in the connection.
@@ -33,14 +34,25 @@ impl Traffic {
         connection: &mut ConnectionTraffic,
         message: &JudgedMessage<'_>,
     ) -> u64 {
-        count_message(message);
+        let direction = message.direction;
         let is_over_limit = message.verdict != VerdictKind::Allowed;
+        let mut drawn_from = u64::MAX;
+        if direction == Direction::ToBroker {
+            self.addresses.observe(&mut connection.addresses, message);
+            drawn_from = connection.addresses.lottery.shown_from();
+        }
+
+        // A message that only the lottery has asked for must not use up the sampler's share of this second.
+        let sampled_from = connection.sampler.threshold(direction, &self.sampling);
+        if !is_over_limit && (drawn_from..sampled_from).contains(&message.size.max(1)) {
+            return drawn_from;
+        }
+
+        count_message(message);
         if is_over_limit || connection.sampler.takes(message, &self.sampling) {
             connection.samples.push(SampledMessage::new(message));
         }
-        connection
-            .sampler
-            .threshold(message.direction, &self.sampling)
+        drawn_from.min(connection.sampler.threshold(direction, &self.sampling))
     }
 
     /// The second step. It follows [`Traffic::add`], which may give the client its row.

@@ -12,6 +12,7 @@
 //! | [`clients`] | the clients with the most bytes or messages | the view of clients |
 //! | [`users`] | the users with the largest messages, and those with the most bytes or messages | the view of users |
 //! | [`classes`] | the largest size for each user and address | the view of addresses, and `sizegate suggest` |
+//! | [`addresses`] | an estimate of the messages and bytes of the busiest addresses | the view of addresses |
 //! | [`latest`] | the latest refusals, and the largest messages of a day | the lists of single messages |
 //! | [`timeline`] | the totals and the busiest names of each slot | the view of the timeline |
 //! | [`logins`] | all connected clients and users, and the departed ones with the most logins | the views of clients and users |
@@ -19,6 +20,7 @@
 //! | [`problems`] | events that are not messages | the view of problems |
 
 mod activity;
+mod addresses;
 mod class;
 mod classes;
 mod client_counters;
@@ -64,6 +66,7 @@ use gate::{Direction, Limits, Meter, VerdictKind};
 use tokio::time::Instant;
 
 pub(crate) use activity::Recent;
+pub(crate) use addresses::AddressLoad;
 pub(crate) use class::{SizeClass, is_sampled};
 pub(crate) use classes::{
     MIN_SUGGESTED, smallest_similar, unite, with_room, with_room_below_floor,
@@ -89,6 +92,7 @@ pub(crate) use sampler::{MAX_UNSAMPLED, RULE_PERIOD};
 pub(crate) use timeline::{Party, Slot, TimelineCopy};
 pub(crate) use users::{MAX_USERS, UserSums};
 
+use addresses::{AddressLoads, AddressSampler};
 use classes::SizeClasses;
 use clients::{KnownCounters, ListedClients, Row};
 use clock::WallClock;
@@ -123,6 +127,7 @@ pub struct Traffic {
     clients: ListedClients,
     users: Mutex<ListedUsers>,
     classes: Mutex<SizeClasses>,
+    addresses: AddressLoads,
     /// The classes of the messages that clients receive.
     deliveries: Mutex<SizeClasses>,
     /// The copies of failed jobs that AMQP consumers may send.
@@ -148,6 +153,7 @@ pub(crate) struct LiveFigures {
     pub(crate) denied: Figures<Load>,
     pub(crate) returning_users: Vec<Returning>,
     pub(crate) returning_clients: Vec<Returning>,
+    pub(crate) addresses: Option<Vec<AddressLoad>>,
 }
 
 /// What a connection keeps from one turn to the next.
@@ -160,6 +166,7 @@ pub struct ConnectionTraffic {
     /// None while its client has always had a row.
     visit: Option<Box<Visit>>,
     sampler: Sampler,
+    addresses: AddressSampler,
     /// The samples of the current turn.
     samples: Vec<SampledMessage>,
     /// Its notes until the broker accepts it.
@@ -227,6 +234,7 @@ impl Traffic {
             clients: ListedClients::default(),
             users: Mutex::default(),
             classes: Mutex::default(),
+            addresses: AddressLoads::default(),
             deliveries: Mutex::default(),
             copies: Mutex::default(),
             noted: Mutex::default(),
@@ -258,6 +266,8 @@ impl Traffic {
             note: &|| Note::of_sender(fields, limits, ""),
         };
         connection.open = Some(lock(&self.logins).add(&login));
+        self.addresses
+            .log_in(&mut connection.addresses, fields.identity.vhost);
     }
 
     /// Records the end of a connection that the broker had accepted, and lists the loop that it belongs to.
@@ -280,6 +290,18 @@ impl Traffic {
     /// Begins a turn of a connection, and returns its [`Meter::noted_from`].
     #[inline]
     pub(crate) fn begin_turn(&self, connection: &mut ConnectionTraffic) -> [u64; 2] {
+        let [sent, received] = self.begin_sampling(connection);
+        self.addresses
+            .begin_turn(&mut connection.addresses, self.second.load(Relaxed) as u32);
+        [
+            sent.min(connection.addresses.lottery.shown_from()),
+            received,
+        ]
+    }
+
+    /// The part of [`Traffic::begin_turn`] that asks for sizes and new addresses.
+    #[inline]
+    fn begin_sampling(&self, connection: &mut ConnectionTraffic) -> [u64; 2] {
         let sampler = &mut connection.sampler;
         if connection.reloads != self.reloads() {
             connection.reloads = self.reloads();
@@ -307,6 +329,7 @@ impl Traffic {
         if has_messages || has_samples {
             let row = self.clients.add(connection, meter, || *fields);
             let may_need_row = connection.user.add(meter);
+            connection.addresses.lottery.end_turn(meter);
             if !connection.samples.is_empty() {
                 self.add_denied(connection);
             }
@@ -318,6 +341,10 @@ impl Traffic {
 
         if !connection.early.is_empty() && fields.is_accepted {
             self.add_early(connection, &fields);
+        }
+        if connection.addresses.has_newcomers() {
+            self.addresses
+                .admit(&mut connection.addresses, &fields, connection.reloads);
         }
     }
 
@@ -355,6 +382,7 @@ impl Traffic {
         let uptime = now.saturating_duration_since(self.started);
         self.second.store(uptime.as_secs() + 1, Relaxed);
         self.sampling.budget.refill();
+        self.addresses.begin_second();
         let began = std::mem::replace(&mut *lock(&self.second_began), now);
         let lasted = now.saturating_duration_since(began);
 
@@ -379,6 +407,7 @@ impl Traffic {
             lock(&self.totals).begin(period, all.sums, all.denied);
             if period == Period::Hour {
                 lock(&self.logins).begin_period();
+                self.addresses.begin_period();
             }
             let smallest = lock(&self.noted).forget(now);
             self.sampling.least_of_largest.store(smallest, Relaxed);
@@ -406,8 +435,13 @@ impl Traffic {
     /// The figures of all clients together that a snapshot lacks.
     pub(crate) fn live_figures(&self) -> LiveFigures {
         let denied = lock(&self.totals).denied(self.denied.read());
+        let addresses = self
+            .addresses
+            .has_estimates()
+            .then(|| self.addresses.latest());
         let logins = lock(&self.logins);
         LiveFigures {
+            addresses,
             denied,
             returning_users: logins.users.returning(),
             returning_clients: logins.clients.returning(),

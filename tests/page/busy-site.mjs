@@ -56,6 +56,7 @@ export function busySite() {
     by_client: clients,
     by_address: users.map(({ name, vhosts, sent: { largest, limit, limit_percent, rule, hour } }) => ({
       address: `${name}/data`, users: [name], vhosts, largest, largest_age_seconds: 7200, limit, limit_percent, rule, over_limit: hour.refused,
+      messages: hour.messages, bytes: hour.bytes,
     })),
     largest: [message(sensor, "roof/dump", 2280), message(orders, "events/order.0", 180)],
     oversized,

@@ -63,7 +63,7 @@ pageTest("traffic, refusals and problems have tabs", async (visit, page) => {
   await page.click(".choices >> text=Clients");
   await visit.has("main", "This table is full", "sensor sensor-0800");
   await page.click(".choices >> text=Addresses");
-  await visit.has("tr", "orders/data 1.5 MiB (2 h ago) 150 % of 1 MiB 45 --max-message-size orders shop");
+  await visit.has("tr", "orders/data ≈ 340 MiB ≈ 43,000 1.5 MiB (2 h ago) 150 % of 1 MiB 45 --max-message-size orders shop");
   await page.click(".choices >> text=Largest messages");
   await visit.has("tr", "sensor sensor-0777 2 MiB 1 MiB 38 min ago roof/dump send iot 10.0.4.1");
   await page.click("#tabs >> text=Refusals 46");
@@ -161,4 +161,14 @@ pageTest("a period that the start has cut names the start, and slots have sizega
   await visit.go("/refusals?details=user&name=orders");
   await visit.has("dialog", "Logins 2 since 14:08", "Since 14:08 1,036,800 messages");
   assert.doesNotMatch(await page.innerText("dialog") + await page.innerText("main"), /last (hour|day)/i);
+});
+
+pageTest("addresses are sorted by their estimated load", async (visit, page) => {
+  Object.assign(visit.report.by_address[1], { address: "cam/…", messages: undefined, bytes: undefined });
+  await visit.open("/traffic?by=addresses");
+  assert.deepEqual(await visit.column("Addresses", "Address"), ["camera/data", "orders/data", "search/data", "sensor/data", "cam/…"]);
+  await page.click("th >> text=Messages");
+  assert.deepEqual(await visit.column("Addresses", "Messages"), ["≈ 830,000", "≈ 43,000", "≈ 29,000", "≈ 3,600", "–"]);
+  await page.click("td >> text=sensor/data");
+  await visit.has("dialog", "in ≈ 830,000 messages in the last hour");
 });

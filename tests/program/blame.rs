@@ -194,3 +194,22 @@ fn top_finds_sizegate_by_its_second_listener() {
     assert!(top(&[&format!(":{port}")]).contains(&second));
     assert!(top(&[&port.to_string()]).contains(&second));
 }
+
+#[test]
+fn an_address_has_its_messages_in_each_protocol() {
+    for protocol in PROTOCOLS {
+        let site = Conversation::start(&[]);
+        let (mut client, mut broker) = site.greeted(protocol);
+        pass(
+            &mut client,
+            &mut broker,
+            &message(protocol, 0, 300),
+            "a message",
+        );
+        expect_row(
+            &site,
+            "by_address",
+            &json!({"messages": 1, "is_estimate": true}),
+        );
+    }
+}

@@ -10,6 +10,7 @@ use gate::policy::{Direction, Limit, Mode, Policy};
 use gate::protocols::{Advertise, Settings};
 use gate::{Histogram, VerdictKind};
 
+use super::address_rows::address_rows;
 use super::marks::{Enforcement, with_marks};
 use super::observed::{Observed, Oversized};
 use super::report::{
@@ -116,7 +117,7 @@ pub(crate) fn full_report(
         remote_guest: remote_guest(&observed.problems),
         advertises_limits,
         by_user: rows.users(),
-        by_address: rows.addresses(),
+        by_address: address_rows(&now),
         by_client,
         counted_clients: observed.clients.len(),
         exact_from: [sent.1, received.1],

@@ -3,7 +3,7 @@
 //! | module | job |
 //! | --- | --- |
 //! | `observed` | holds a copy of the traffic tables, from a running sizegate or from snapshots |
-//! | `collect`, `rows`, `report` | make the facts of `top --json` from these, with the suggestion |
+//! | `collect`, `rows`, `address_rows`, `report` | make the facts of `top --json` from these, with the suggestion |
 //! | `marks` | adds the conclusions that both the terminal and the page show |
 //! | `links`, `attention` | find the refusals and problems of each row, and what needs attention |
 //! | `search` | decides by which names a filter finds each row |
@@ -14,6 +14,7 @@
 //! | `state_caveats` | finds what `suggest` and `plan` say about the time before a restart |
 //! | `text` | writes numbers and tables for a terminal |
 
+mod address_rows;
 pub(super) mod attention;
 pub(super) mod broker_side;
 pub(super) mod collect;

@@ -432,6 +432,15 @@ pub(crate) struct AddressReport {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) limit_percent: Option<u64>,
     pub(crate) over_limit: u64,
+    /// Whether only its load has earned it a row, so that it lacks the sizes and refusals that a shared row has.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_lower_bound: bool,
+    /// Its messages and bytes in the last hour. None in a snapshot, and for a row of several addresses.
+    #[serde(flatten)]
+    pub(crate) load: Option<Load>,
+    /// Marks `load`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_estimate: bool,
     /// Its figures in each vhost, if it has several.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) by_vhost: Vec<Self>,

@@ -1,7 +1,7 @@
-//! The report's rows for users, clients and addresses.
+//! The report's rows for users and clients.
 //!
-//! A user or an address with several vhosts also gets a row for each of them, which a filter shows instead. For a
-//! user, these are the sums of its listed clients.
+//! A user with several vhosts also gets a row for each of them, which a filter shows instead.
+//! These are the sums of its listed clients.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -11,16 +11,15 @@ use gate::policy::{AddressSyntax, Limit};
 use gate::{Direction, VerdictKind};
 
 use super::collect::{Reporter, count, name};
-use super::marks::{MANY_USERS, NO_USER, are_several};
+use super::marks::{NO_USER, are_several};
 use super::report::{
-    AddressReport, ClientDirection, ClientName, ClientReport, Count, GroupDirection, GroupReport,
-    Latest,
+    ClientDirection, ClientName, ClientReport, Count, GroupDirection, GroupReport, Latest,
 };
 use super::timeline::Rate;
 use crate::cli::counted;
 use crate::traffic::{
     Busiest, ClientRow, Figures, Load, LoginFigures, MAX_USERS, MOST_CLIENTS, Note, Peaks, Recent,
-    Returning, Sighting, SizeClass, UserSums, smallest_similar,
+    Returning, Sighting, UserSums,
 };
 
 pub(super) struct Rows<'a>(pub(super) &'a Reporter<'a>);
@@ -107,41 +106,6 @@ impl Rows<'_> {
             )
         });
         sorted(rows.collect())
-    }
-
-    pub(super) fn addresses(&self) -> Vec<AddressReport> {
-        let mut by_address = BTreeMap::<_, Vec<_>>::new();
-        for class in &self.0.observed.classes {
-            let address = match class.prefix.as_deref() {
-                None if !class.largest.address.is_empty() => class.largest.address.clone(),
-                prefix => format!("{}…", prefix.unwrap_or_default()),
-            };
-            by_address.entry(address).or_default().push(class);
-        }
-
-        let rows = by_address.iter().filter_map(|(address, classes)| {
-            let mut row = self.address(address, classes)?;
-
-            let mut by_vhost = BTreeMap::<_, Vec<_>>::new();
-            for &class in classes {
-                by_vhost
-                    .entry(&class.largest.client.vhost)
-                    .or_default()
-                    .push(class);
-            }
-            if are_several(by_vhost.keys().map(|vhost| vhost.as_deref())) {
-                row.by_vhost.extend(
-                    by_vhost
-                        .values()
-                        .filter_map(|own| self.address(address, own)),
-                );
-            }
-            Some(row)
-        });
-
-        let mut rows = Vec::from_iter(rows);
-        rows.sort_by_key(|row| Reverse(row.largest));
-        rows
     }
 
     fn client(&self, names: ClientName, usage: &Usage) -> Option<GroupReport> {
@@ -307,46 +271,6 @@ impl Rows<'_> {
             day: is_full,
         };
         usage
-    }
-
-    /// The row for the classes of one address, of which the largest comes first.
-    fn address(&self, address: &str, classes: &[&SizeClass]) -> Option<AddressReport> {
-        let mut users = Vec::new();
-        for class in classes {
-            let user = String::from(match class.largest.client.user {
-                _ if class.has_several_users => MANY_USERS,
-                Some(_) => class.largest.user().unwrap_or("(unverified user)"),
-                None => NO_USER,
-            });
-            if !users.contains(&user) {
-                users.push(user);
-            }
-        }
-
-        let largest = &classes.first()?.largest;
-        let limit = self.0.limit(largest);
-        let similar = classes
-            .iter()
-            .filter(|class| smallest_similar(class.largest.size) == smallest_similar(largest.size));
-        Some(AddressReport {
-            address: address.to_owned(),
-            users,
-            vhosts: classes
-                .iter()
-                .filter_map(|class| class.largest.client.vhost.clone())
-                .collect(),
-            largest: largest.size,
-            largest_age_seconds: similar
-                .map(|class| class.last_seen.elapsed().as_secs())
-                .min(),
-            limit: limit.size.0,
-            rule: limit.rule.to_string(),
-            limit_percent: None,
-            over_limit: classes.iter().map(|class| class.over_limit).sum(),
-            by_vhost: Vec::new(),
-            found_by: Vec::new(),
-            refusals: Vec::new(),
-        })
     }
 }
 

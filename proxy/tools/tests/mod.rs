@@ -1,6 +1,7 @@
 //! The tools together, on sites that overflow their tables and run for months.
 
 mod blame;
+mod busy_addresses;
 mod cases;
 mod crowded_sites;
 mod loops;

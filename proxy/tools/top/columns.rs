@@ -23,6 +23,8 @@ pub(super) const MESSAGES_NOW: Heading = Heading::number("Msg now");
 pub(super) const SHARE: Heading = Heading::number("Of limit");
 pub(super) const CONNECTIONS: Heading = Heading::number("Conns");
 pub(super) const LOGINS: Heading = Heading::number("Logins");
+pub(super) const ESTIMATED_MESSAGES: Heading = Heading::number("Est. msgs");
+pub(super) const ESTIMATED_BYTES: Heading = Heading::number("Est. bytes");
 pub(super) const PROTOCOL: Heading = Heading::text("Protocol");
 pub(super) const UNATTRIBUTED: Heading = Heading::number("Unattributed");
 pub(super) const UTC: Heading = Heading::number("UTC");
@@ -48,7 +50,7 @@ pub(super) const DIRECTION: Heading = Heading::text("Direction");
 
 /// Each row fits a line of 80 characters.
 #[rustfmt::skip]
-const MEANINGS: [(&[Heading], &str); 13] = [
+const MEANINGS: [(&[Heading], &str); 15] = [
     (&[LARGEST], "the largest message (and its age); for a rule, the largest allowed"),
     (&[LIMIT], "the limit of that message, or the amount of a rule"),
     (&[OVER], "messages over their limit, also in a dry run; for a rate, waits"),
@@ -56,6 +58,8 @@ const MEANINGS: [(&[Heading], &str); 13] = [
     (&[PER_SECOND], "the most messages in one second; choose a rate above it"),
     (&[SENT], "bytes that the client has sent, including refused messages"),
     (&[RECEIVED], "bytes that the broker has sent to it, including refused ones"),
+    (&[ESTIMATED_MESSAGES], "messages to an address within an hour, estimated from a sample"),
+    (&[ESTIMATED_BYTES], "their bytes; a row of several addresses has no estimate"),
     (&[FROM], "the IP address, or the number of a user's clients"),
     (&[CONNECTIONS, LOGINS], "open connections, and logins within an hour"),
     (&[AGO, COUNT], "the time since it last happened, and how often it did"),

@@ -34,7 +34,7 @@ pub(crate) fn everything(full: &FullReport, filter: &str) -> Vec<String> {
 
     let others = [
         (traffic::users(scope), ALL),
-        (traffic::addresses(scope), ALL),
+        (traffic::addresses(scope, Sort::Largest), ALL),
         (traffic::clients(scope), PRINTED_CLIENTS),
         (limits::rules(scope), ALL),
         (limits::largest(scope), ALL),

@@ -67,7 +67,7 @@ impl Span {
     }
 }
 
-/// The order of users and clients.
+/// The order of users, clients and addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Sort {
     Now(Measure),

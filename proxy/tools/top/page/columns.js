@@ -93,6 +93,13 @@ export const overHeading = report => report.dry_run ? "Over the limit" : "Refuse
 /** @type {(isLowerBound?: boolean) => Content} */
 export const atLeast = isLowerBound => isLowerBound && tag("span", { title: "This may be too low, because a table was full." }, "≥ ");
 
+/**
+ * More than two digits would look exact.
+ * @type {(figure: number | undefined, text: (figure: number) => string) => string}
+ */
+export const estimate = (figure, text) => figure === undefined ? "–"
+  : `≈ ${text(figure).replace(/[\d,.]+/, digits => count(Number(Number(digits.replaceAll(",", "")).toPrecision(2))))}`;
+
 /** @type {(row: object) => Content} */
 const severalMark = row => "several_clients" in row && quiet(" (several clients)");
 

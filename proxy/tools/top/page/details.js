@@ -2,7 +2,7 @@
 
 /** @import { Content } from "./dom.js" */
 /** @import { Group, Oversized, Peak, Report, Span, Way } from "./report.js" */
-import { SHARE, atLeast, groupColumns, groupKey } from "./columns.js";
+import { SHARE, atLeast, estimate, groupColumns, groupKey } from "./columns.js";
 import { byId, joined, note, quiet, render, tag } from "./dom.js";
 import { rowsAt } from "./filter.js";
 import { RULE_FACTS } from "./limits.js";
@@ -61,9 +61,12 @@ function addressDetails(report) {
   if (!address) return withoutRow(report, row => row.address === view.name);
   const users = address.users.map(name => report.by_user.some(row => row.name === name) ? nameLink("user", name) : name);
   return [
+    address.is_lower_bound && note("A table was full, so its largest size and its refusals may be too low."),
     factList({
       "Users": joined(users),
       "Vhosts": address.vhosts.join(", "),
+      "Sent": address.messages !== undefined
+        && `${estimate(address.bytes, bytes)} in ${estimate(address.messages, count)} messages ${period(report, "hour")}`,
       ...peakFacts(address),
       "Over the limit": `${counted(address.over_limit, "message")} since the start`,
     }),

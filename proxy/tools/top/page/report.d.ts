@@ -96,6 +96,9 @@ export interface Address extends Findable, Peak {
   users: string[];
   vhosts: string[];
   over_limit: number;
+  is_lower_bound?: boolean;
+  messages?: number;
+  bytes?: number;
   by_vhost?: Address[];
   refusals?: number[];
 }

@@ -3,12 +3,12 @@
 /** @import { Matches } from "./filter.js" */
 /** @import { Address, Group, Message, Report } from "./report.js" */
 import { ADDRESS, LARGEST, LIMIT, PEER, RULE, SHARE, SIZE, VHOST, WHEN } from "./columns.js";
-import { clientColumn, groupColumns, groupKey, overCell, totalOf } from "./columns.js";
+import { atLeast, clientColumn, estimate, groupColumns, groupKey, overCell, totalOf } from "./columns.js";
 import { card, note, quiet, render, tag, titled } from "./dom.js";
 import { nothing } from "./filter.js";
-import { table } from "./table.js";
+import { cellOf, table } from "./table.js";
 import { link, view } from "./view.js";
-import { capitalized, count, listed, period } from "./words.js";
+import { bytes, capitalized, count, listed, period } from "./words.js";
 
 /** With all rows of a full table, typing into the filter would lag. */
 const MAX_TRAFFIC_ROWS = 100;
@@ -71,17 +71,32 @@ function addressTable(report, rows) {
   if (view.way === "received") {
     return tag("p", {}, "Addresses are listed only for messages that clients send. ", link({ way: "sent" }, "Show these"));
   }
-  return [note("These figures count since the start. Messages of up to 8 KiB are only sampled."), table({
+  const covered = period(report, "hour");
+  return [note(`The messages and bytes ${covered} are estimated from a sample. The other figures count since the start.`), table({
     label: "Addresses",
     rows,
     key: row => row.address,
     columns: [
-      ADDRESS, LARGEST, SHARE,
+      ADDRESS,
+      {
+        heading: "Sent",
+        meaning: `An estimate of the bytes ${covered}. A row of several addresses has none.`,
+        value: row => row.bytes ?? -1,
+        cell: row => estimate(row.bytes, bytes),
+      },
+      {
+        heading: "Messages",
+        meaning: `An estimate of the messages ${covered}. A row of several addresses has none.`,
+        value: row => row.messages ?? -1,
+        cell: row => estimate(row.messages, count),
+      },
+      { ...LARGEST, cell: row => [atLeast(row.is_lower_bound), cellOf(LARGEST, row)] },
+      SHARE,
       {
         heading: "Over the limit",
         meaning: "The messages over their limit since the start, including those that a dry run has forwarded.",
         value: row => row.over_limit,
-        cell: row => overCell(row.over_limit),
+        cell: row => [atLeast(row.is_lower_bound), overCell(row.over_limit)],
       },
       RULE,
       {
@@ -91,7 +106,7 @@ function addressTable(report, rows) {
       },
       report.has_vhosts && VHOST,
     ],
-    sortBy: LARGEST.heading,
+    sortBy: "Sent",
     most: MAX_TRAFFIC_ROWS,
     empty: noTraffic(report),
   })];

@@ -142,7 +142,15 @@ pub(super) fn keys(controls: &Controls, width: u16) -> Line<'static> {
         }
         View::Timeline => vec!["←→ time", span, measure, details, filter, direction],
         View::Sizes => vec![filter, details, direction, "→ more columns"],
-        View::Problems | View::Addresses | View::Rules => vec![filter, details, "→ more columns"],
+        View::Addresses => vec![
+            filter,
+            details,
+            measure,
+            "l largest",
+            "x over",
+            "→ more columns",
+        ],
+        View::Problems | View::Rules => vec![filter, details, "→ more columns"],
     };
 
     let last = format!(

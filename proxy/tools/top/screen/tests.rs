@@ -333,7 +333,7 @@ fn each_view_shows_full_tables_with_wide_and_control_characters() {
     let mut desk = Desk::new(report);
     for size in [(80, 24), (160, 50)] {
         desk.size = size;
-        for view in ["1", "2", "3", "4", "5", "6\n", "7", "8"] {
+        for view in ["1", "2", "3", "4l", "5n", "6\n", "7", "8"] {
             desk.expect(view, &["0工場�[2J��<U+009B>e\u{301}", "q quit"]);
             desk.press("\n⇲\x1b⇲→\n");
         }

@@ -164,7 +164,7 @@ fn listings<'a>(scope: &Scope<'a>, view: View) -> Vec<Listing<'a>> {
                 .collect()
         }
         View::Users => vec![traffic::users(scope)],
-        View::Addresses => vec![traffic::addresses(scope)],
+        View::Addresses => vec![traffic::addresses(scope, scope.query.sort)],
         View::Clients => vec![traffic::clients(scope)],
         View::Rules => vec![limits::rules(scope)],
         View::Sizes => vec![limits::largest(scope), limits::other_limits(scope)],

@@ -8,10 +8,10 @@ use super::{
     Listing, Row, Scope, Subject, Tone, bound, byte_rate, dated, listed, message_rate, share,
 };
 use crate::cli::counted;
-use crate::tools::shared::report::{Count, GroupReport};
+use crate::tools::shared::report::{AddressReport, Count, GroupReport};
 use crate::tools::shared::text::{Heading, bytes, count};
 use crate::tools::top::columns::*;
-use crate::tools::top::query::Sort;
+use crate::tools::top::query::{Measure, Sort, Span};
 
 pub(crate) fn users<'a>(scope: &Scope<'a>) -> Listing<'a> {
     groups(scope, USER, &scope.filter.groups(&scope.full.by_user))
@@ -225,19 +225,44 @@ fn group<'a>(
     ([order, forwarded], row)
 }
 
-pub(crate) fn addresses<'a>(scope: &Scope<'a>) -> Listing<'a> {
-    let kept = scope.filter.addresses(&scope.full.by_address).into_iter();
-    let rows = kept.map(|entry| {
+pub(crate) fn addresses<'a>(scope: &Scope<'a>, sort: Sort) -> Listing<'a> {
+    let has_estimates = scope
+        .full
+        .by_address
+        .iter()
+        .any(|entry| entry.load.is_some());
+    let (sorted_by, title, order) = address_order(scope, sort, has_estimates);
+    let mut kept = scope.filter.addresses(&scope.full.by_address);
+    kept.sort_by_key(|entry| Reverse(order(entry)));
+
+    let rows = kept.into_iter().map(|entry| {
+        let marked = |figure: String| format!("{}{figure}", bound(entry.is_lower_bound));
+        let estimates = [
+            (
+                ESTIMATED_MESSAGES,
+                entry.load.map_or("-".into(), |load| count(load.messages)),
+            ),
+            (
+                ESTIMATED_BYTES,
+                entry.load.map_or("-".into(), |load| bytes(load.bytes)),
+            ),
+        ];
         let cells = [
             (ADDRESS, entry.address.clone()),
             (USERS, listed(&entry.users)),
-            (LARGEST, dated(entry.largest, entry.largest_age_seconds)),
+            (
+                LARGEST,
+                marked(dated(entry.largest, entry.largest_age_seconds)),
+            ),
             (LIMIT, (scope.limit)(entry.limit)),
             (SHARE, share(entry.limit_percent)),
             (RULE, entry.rule.clone()),
-            (OVER, count(entry.over_limit)),
+            (OVER, marked(count(entry.over_limit))),
         ];
-        let cells = cells.into_iter().chain(scope.vhosts(&entry.vhosts));
+        let cells = cells
+            .into_iter()
+            .chain(estimates.into_iter().filter(|_| has_estimates))
+            .chain(scope.vhosts(&entry.vhosts));
         Row::new(
             &entry.address,
             Subject::Address(entry),
@@ -247,20 +272,60 @@ pub(crate) fn addresses<'a>(scope: &Scope<'a>) -> Listing<'a> {
     });
 
     Listing {
-        title: format!("ADDRESSES by largest message, {}", scope.covered_entirely()),
-        printed: vec![LARGEST, LIMIT, OVER, VHOST, ADDRESS, USERS],
+        title: format!("ADDRESSES by {title}"),
+        printed: vec![
+            LARGEST,
+            LIMIT,
+            OVER,
+            VHOST,
+            ADDRESS,
+            USERS,
+            ESTIMATED_MESSAGES,
+            ESTIMATED_BYTES,
+        ],
         shown: vec![
             (ADDRESS, 0),
             (USERS, 3),
             (VHOST, 4),
+            (ESTIMATED_MESSAGES, 2),
+            (ESTIMATED_BYTES, 3),
             (LARGEST, 1),
             (LIMIT, 2),
             (SHARE, 5),
             (OVER, 2),
             (RULE, 6),
         ],
-        sorted_by: Some(LARGEST),
+        sorted_by: Some(sorted_by),
         total: None,
         rows: rows.collect(),
+    }
+}
+
+/// The column by which addresses are sorted, its words in the title, and its figure.
+fn address_order(
+    scope: &Scope<'_>,
+    sort: Sort,
+    has_estimates: bool,
+) -> (Heading, String, fn(&AddressReport) -> u64) {
+    let estimated = |noun| format!("estimated {noun}, {}", scope.covered(Span::Hour));
+    let entirely = |order| format!("{order}, {}", scope.covered_entirely());
+    match sort {
+        Sort::Now(Measure::Bytes) | Sort::Bytes if has_estimates => {
+            (ESTIMATED_BYTES, estimated("bytes"), |entry| {
+                entry.load.map_or(0, |load| load.bytes)
+            })
+        }
+        Sort::Now(Measure::Messages) | Sort::Messages | Sort::PerSecond if has_estimates => {
+            (ESTIMATED_MESSAGES, estimated("messages"), |entry| {
+                entry.load.map_or(0, |load| load.messages)
+            })
+        }
+        Sort::OverLimit => (OVER, entirely("messages over their limit"), |entry| {
+            entry.over_limit
+        }),
+        Sort::Share => (SHARE, entirely("share of the limit"), |entry| {
+            entry.limit_percent.unwrap_or(0)
+        }),
+        _ => (LARGEST, entirely("largest message"), |entry| entry.largest),
     }
 }
