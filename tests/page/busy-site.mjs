@@ -70,7 +70,7 @@ export function busySite() {
     ],
     unlisted_rules: 0,
     problems: [
-      { kind: "client unresponsive", client: "sensor", vhost: "iot", peer: sensor.from, text: "no answer to a probe", count: 2, age_seconds: 300 },
+      { kind: "client unresponsive", client: "sensor", peer: sensor.from, text: "no answer to a probe", count: 2, age_seconds: 300 },
       { kind: "TLS failed", client: null, peer: "10.7.7.7", text: "unknown certificate authority", count: 9, age_seconds: 20 },
     ],
     attention: [

@@ -172,3 +172,18 @@ pageTest("addresses are sorted by their estimated load", async (visit, page) => 
   await page.click("td >> text=sensor/data");
   await visit.has("dialog", "in ≈ 830,000 messages in the last hour");
 });
+
+pageTest("another default names only the messages in the vhost of the filter", async visit => {
+  const { by_user: users, search } = visit.report;
+  const orders = users[2];
+  orders.by_vhost = ["east", "west"].map((vhost, at) => ({
+    ...orders, vhosts: [vhost], found_by: [search.terms.push([`vhost:${vhost}`]) - 1],
+    sent: { ...orders.sent, over_other_limits: { hour: Array(24).fill([5, 40][at]), day: [] } },
+  }));
+  await visit.open("/limits");
+  await visit.has("#effect", "46 of these messages: orders (45).");
+  await visit.go("/limits", "vhost:east");
+  await visit.has("#effect", "46 of these messages of all clients, among them orders (5).");
+  await visit.go("/limits", "vhost:iot");
+  await visit.has("#effect", "46 of these messages of all clients.");
+});

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::ops::Add;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,7 +27,7 @@ use crate::telemetry::{ClientKey, ClientSums, NotedMessage, Sums};
 use crate::tools::suggest::{Suggested, Watched, suggest};
 use crate::traffic::replay::Judge;
 use crate::traffic::{
-    ByDirection, ClientRow, MOST_CLIENTS, MOST_MESSAGES, Note, Peak, Peaks, ProblemKind,
+    ByDirection, ClientRow, Figures, MOST_CLIENTS, MOST_MESSAGES, Note, Peak, Peaks, ProblemKind,
     ProblemReport,
 };
 
@@ -242,22 +243,24 @@ impl Reporter<'_> {
         })
     }
 
-    /// For each other default, the messages of the last day that it would refuse of these clients, without zeros at the end.
+    /// For each other default, the messages that it would refuse of these clients, without zeros at the end.
     pub(super) fn over_other_limits(
         &self,
         clients: &[&ClientRow],
         direction: Direction,
-    ) -> Vec<u64> {
+    ) -> Latest<Vec<u64>> {
         let default = self.defaults.of(direction);
         let affected = clients.iter().filter(|row| {
             self.general(&row.peaks, direction)
                 .is_some_and(|(limit, is_everywhere)| is_everywhere && limit == **default)
         });
-        let sums = affected.fold(Sums::default(), |sums, row| {
-            sums + row.sums.figures().of(direction).day
+        let all = affected.fold(Figures::<Sums>::default(), |all, row| {
+            all.join(row.sums.figures(), Sums::add)
         });
-        let counts = Histogram::BOUNDS.into_iter().map(|limit| sums.above(limit));
-        counts.take_while(|count| *count > 0).collect()
+        all.of(direction).map(|sums| {
+            let counts = Histogram::BOUNDS.into_iter().map(|limit| sums.above(limit));
+            counts.take_while(|count| *count > 0).collect()
+        })
     }
 
     /// All messages in one direction, and the smallest other limit with exact refusals.

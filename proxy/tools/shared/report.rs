@@ -403,10 +403,10 @@ pub(crate) struct GroupDirection {
     /// The messages in its busiest second; none from a sizegate that does not count them.
     #[serde(default)]
     pub(crate) peak_messages_per_second: Option<Latest<u64>>,
-    /// Only in a user's part for one vhost: its messages of the last day that each of the `other_limits` would refuse.
+    /// Only in a user's part for one vhost: its messages that each of the `other_limits` would refuse.
     /// Zeros at the end are left out.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) over_other_limits: Vec<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) over_other_limits: Option<Latest<Vec<u64>>>,
     #[serde(flatten)]
     pub(crate) traffic: ClientDirection,
 }

@@ -173,8 +173,10 @@ impl Rows<'_> {
 
             let mut report = self.group(name, &part, &own)?;
             report.from = from(&own);
-            report.sent.over_other_limits = self.0.over_other_limits(&own, Direction::ToBroker);
-            report.received.over_other_limits = self.0.over_other_limits(&own, Direction::ToClient);
+            report.sent.over_other_limits =
+                Some(self.0.over_other_limits(&own, Direction::ToBroker));
+            report.received.over_other_limits =
+                Some(self.0.over_other_limits(&own, Direction::ToClient));
             row.by_vhost.push(report);
         }
         Some(row)
@@ -241,7 +243,7 @@ impl Rows<'_> {
             now: timeline.map(|timeline| Rate::of(*usage.recent.loads.of(direction), timeline)),
             denied: timeline.map(|_| *usage.recent.denied.of(direction)),
             peak_messages_per_second: usage.busiest.map(|busiest| *busiest.of(direction)),
-            over_other_limits: Vec::new(),
+            over_other_limits: None,
             traffic: with_limit(&limit, *usage.counts.of(direction)),
         })
     }

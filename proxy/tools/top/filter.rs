@@ -95,7 +95,7 @@ impl<'a> Filter<'a> {
         })
     }
 
-    /// The kept part of a sender's messages over another default. `position` is that of the default in `other_limits`.
+    /// The kept part of a sender's messages of the last day over another default. `position` is that of the default in `other_limits`.
     pub(super) fn over_other_limit(
         &self,
         sender: &OtherRefusal,
@@ -119,7 +119,13 @@ impl<'a> Filter<'a> {
             Some(user) => {
                 let parts = self.groups(&user.by_vhost).into_iter();
                 parts
-                    .filter_map(|part| part.way(direction).over_other_limits.get(position))
+                    .filter_map(|part| {
+                        part.way(direction)
+                            .over_other_limits
+                            .as_ref()?
+                            .day
+                            .get(position)
+                    })
                     .sum()
             }
             None if is_found => sender.messages,

@@ -33,6 +33,17 @@ export function findMatches(report) {
     problems: report.problems.filter((_, at) => keeps(search.problems[at])),
     rules: kept(report.rules).filter(row => !row.is_duplicate),
     attention: kept(report.attention),
+    /**
+     * The kept part of a sender's messages over the default at `position` of `other_limits`. The sender's name is that of
+     * a user, or of its only client with such messages.
+     * @type {(sender: {name: string, messages: number}, position: number) => number}
+     */
+    overOtherLimit: ({ name, messages }, position) => {
+      const named = [...report.by_user, ...report.by_client].filter(row => row.name === name);
+      const parts = named.find(row => row.by_vhost && !keeps(row.found_by))?.by_vhost;
+      if (parts) return kept(parts).reduce((sum, part) => sum + (part[view.way].over_other_limits?.[view.span][position] ?? 0), 0);
+      return !isFiltered() || named.some(row => keeps(row.found_by)) ? messages : 0;
+    },
     /** @param {{users: Busy[], clients: Busy[]}} names */
     inSlot: names => ({ users: kept(names.users), clients: kept(names.clients) }),
   };

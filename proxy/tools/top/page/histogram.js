@@ -1,5 +1,6 @@
 // The histogram of message sizes, and what the default limit under its slider would refuse.
 
+/** @import { Matches } from "./filter.js" */
 /** @import { OtherLimit, Report } from "./report.js" */
 import { control, render, tag } from "./dom.js";
 import { isFiltered } from "./filter.js";
@@ -14,8 +15,11 @@ export function slide() {
   redraw();
 }
 
-/** @param {Report} report */
-export function drawHistogram(report) {
+/**
+ * @param {Report} report
+ * @param {Matches} matches
+ */
+export function drawHistogram(report, matches) {
   const { way, span } = view;
   const { limit, other_limits: others } = report[way];
   const exactFrom = report.exact_from[way === "sent" ? 0 : 1];
@@ -47,26 +51,28 @@ export function drawHistogram(report) {
     tag("div", { class: "bars" }, bars),
     others.map((other, at) => at % 4 === 2 && tag("span", { class: "tick", style: `left: ${x(other.limit)}%` }, shortBytes(other.limit))),
     limit > 0 && tag("b", { class: "in-force", style: `left: ${x(limit)}%` }, tag("span", {}, `default ${limitText(limit)}`))));
-  render("effect", effectOf(report, others[chosen], exactFrom));
+  const senders = others[chosen][span].clients.map(sender => ({ ...sender, messages: matches.overOtherLimit(sender, chosen) }));
+  render("effect", effectOf(report, others[chosen], senders.filter(sender => sender.messages > 0), exactFrom));
 }
 
 /**
  * @param {Report} report
  * @param {OtherLimit} other
+ * @param {OtherLimit["day"]["clients"]} senders are those that the filter keeps
  * @param {number} exactFrom is the limit below which the refusals are an upper bound
  */
-function effectOf(report, other, exactFrom) {
+function effectOf(report, other, senders, exactFrom) {
   const { way, span } = view;
   const { limit } = report[way];
   const reload = report.reload_age_seconds;
   const isBound = other.limit < exactFrom;
   const isPartial = exactFrom > 0 && limit > 0 && reload !== null && reload <= report.covered_seconds[span];
   const bound = isBound ? "at most " : isPartial ? "at least " : "";
-  const most = other[span].clients.map(client => `${client.name} (${count(client.messages)})`).join(", ");
+  const most = senders.map(client => `${client.name} (${count(client.messages)})`).join(", ");
   return [
     `A default limit of ${bytes(other.limit)} would refuse ${bound}${count(other[span].messages)} of these messages`,
     isFiltered() && " of all clients",
-    most && !isFiltered() ? `: ${most}.` : ".",
+    most ? `${isFiltered() ? ", among them" : ":"} ${most}.` : ".",
     isBound ? " Rules keep their limits, and may allow some of them." : " Rules keep their limits.",
     isPartial && ` Messages over ${limitText(limit)} are complete only since the reload ${ago(reload)}.`,
   ];

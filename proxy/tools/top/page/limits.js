@@ -63,7 +63,7 @@ export function drawLimits(report, matches) {
       most: 10,
       empty: nothing("No rules.", report.no_match_notes),
     }));
-  drawHistogram(report);
+  drawHistogram(report, matches);
   if (!hasAskedForSuggestion) void updateSuggestion();
 }
 

@@ -86,6 +86,7 @@ export interface Group extends Findable, Record<Way, GroupWay> {
 
 export interface GroupWay extends Peak, Rate, Record<Span, Count> {
   largest_address?: string;
+  over_other_limits?: Record<Span, number[]>;
   largest_is_earlier: Record<Span, boolean>;
   peak_messages_per_second: Record<Span, number> | null;
   denied: Record<Span, Volume>;
