@@ -1,15 +1,16 @@
 //! For tests: a sizegate whose clients stay connected, on tokio's clock.
 
 use std::collections::HashMap;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use gate::internal::{JudgedMessage, set_by};
 use gate::policy::{AddressSyntax, Verdict};
-use gate::{Direction, VerdictKind};
+use gate::{Direction, Meter, VerdictKind};
 use tokio::time::{Instant, advance};
 
 use super::shared::collect::Suggestion;
 use super::shared::report::FullReport;
+use super::snapshot::restore;
 use super::snapshot::tests::Node;
 use crate::traffic::tests::fields_of;
 use crate::traffic::{ConnectionTraffic, ProblemKind};
@@ -44,6 +45,16 @@ impl TestSite {
         address: &str,
         sizes: &[u64],
     ) {
+        self.turn(names, direction, sizes.iter().map(|size| (address, *size)));
+    }
+
+    /// One turn with several addresses.
+    pub(crate) fn turn<'a>(
+        &mut self,
+        names: [&str; 3],
+        direction: Direction,
+        messages: impl IntoIterator<Item = (&'a str, u64)>,
+    ) {
         let mut fields = fields_of("");
         let who = &mut fields.identity;
         [who.vhost, who.user, who.client] =
@@ -55,7 +66,6 @@ impl TestSite {
             .current()
             .policy
             .identify(who, self.syntax);
-        let limit = limits.limit(direction, address.as_bytes());
         let traffic = facts.services.traffic();
         let connection = self
             .connections
@@ -66,8 +76,12 @@ impl TestSite {
                 connection
             });
 
-        let mut meter = traffic.meter(connection);
-        for &size in sizes {
+        let mut meter = Meter {
+            noted_from: traffic.begin_turn(connection),
+            ..Meter::default()
+        };
+        for (address, size) in messages {
+            let limit = limits.limit(direction, address.as_bytes());
             let verdict = match limits.weigh(limit, size) {
                 Verdict::Allowed => VerdictKind::Allowed,
                 Verdict::Denied(_) => VerdictKind::Denied,
@@ -96,6 +110,20 @@ impl TestSite {
         self.connections.remove(&names.map(String::from));
     }
 
+    /// Ends a connection of the user `fleet` from 10.0.0.`host`.
+    pub(crate) fn log_out(&self, id: &str, host: u8, lasted: Duration) {
+        let mut fields = fields_of("fleet");
+        fields.identity.client = Some(id);
+        fields.peer.set_ip([10, 0, 0, host].into());
+        let services = &self.node.0.services;
+        let limits = services
+            .settings
+            .current()
+            .policy
+            .identify(&fields.identity, self.syntax);
+        services.traffic().log_out(&fields, &limits, lasted);
+    }
+
     pub(crate) fn disconnect_all(&mut self) {
         self.connections.clear();
     }
@@ -116,6 +144,21 @@ impl TestSite {
         metrics
             .traffic()
             .begin_second(Instant::now(), || metrics.sums());
+    }
+
+    /// Sets the system's clock to some seconds since 1970.
+    pub(crate) fn set_time(&self, seconds: u64) {
+        let now = UNIX_EPOCH + Duration::from_secs(seconds);
+        self.node.0.services.traffic().set_time(now);
+    }
+
+    /// Starts again from its state, at some seconds since 1970.
+    pub(crate) fn restart(&mut self, limits: &str, seconds: u64) {
+        let state = self.node.0.snapshot();
+        *self = Self::new(limits);
+        self.set_time(seconds);
+        self.node.0.services.traffic.expect_earlier_sizes();
+        restore(state.as_bytes(), &self.node.0.services).unwrap();
     }
 
     pub(crate) fn report(&self) -> FullReport {

@@ -12,16 +12,20 @@
 //! | [`clients`] | the clients with the most bytes or messages | the view of clients |
 //! | [`users`] | the users with the largest messages, and those with the most bytes or messages | the view of users |
 //! | [`classes`] | the largest size for each user and address | the view of addresses, and `sizegate suggest` |
+//! | [`addresses`] | an estimate of the messages and bytes of the busiest addresses | the view of addresses |
 //! | [`latest`] | the latest refusals, and the largest messages of a day | the lists of single messages |
 //! | [`timeline`] | the totals and the busiest names of each slot | the view of the timeline |
 //! | [`logins`] | all connected clients and users, and the departed ones with the most logins | the views of clients and users |
+//! | [`loops`] | the client ids and IP addresses with brief connections | the problems about login loops |
 //! | [`problems`] | events that are not messages | the view of problems |
 
 mod activity;
+mod addresses;
 mod class;
 mod classes;
 mod client_counters;
 mod clients;
+mod clock;
 mod compat;
 mod departed;
 mod earlier;
@@ -31,6 +35,7 @@ mod history;
 mod intake;
 mod latest;
 mod logins;
+mod loops;
 mod note;
 mod pace;
 mod peaks;
@@ -38,6 +43,7 @@ mod problem_kind;
 mod problems;
 mod repeats;
 pub(crate) mod replay;
+mod row_history;
 mod rule_sizes;
 mod sampler;
 pub(crate) mod shape;
@@ -60,6 +66,7 @@ use gate::{Direction, Limits, Meter, VerdictKind};
 use tokio::time::Instant;
 
 pub(crate) use activity::Recent;
+pub(crate) use addresses::AddressLoad;
 pub(crate) use class::{SizeClass, is_sampled};
 pub(crate) use classes::{
     MIN_SUGGESTED, smallest_similar, unite, with_room, with_room_below_floor,
@@ -67,12 +74,14 @@ pub(crate) use classes::{
 pub use clients::ClientSums;
 pub(crate) use clients::{ClientRow, MOST_CLIENTS};
 pub(crate) use earlier::{EarlierStarts, EarlierTables};
-pub(crate) use figures::{ByDirection, BySpan, Figures, Load, Loads, Tally};
+pub use figures::Latest;
+pub(crate) use figures::{ByDirection, Figures, Load, Loads, Tally};
 pub(crate) use histogram::SizeHistogram;
 pub use history::Sums;
 pub(crate) use latest::MOST_MESSAGES;
 pub use latest::NotedMessage;
 pub(crate) use logins::{LoginFigures, Returning};
+pub(crate) use loops::MAX_SHARERS;
 pub(crate) use note::{COPY_FACTOR, Note, Route};
 pub(crate) use pace::Busiest;
 pub(crate) use peaks::{Peak, Peaks, Sighting};
@@ -83,13 +92,16 @@ pub(crate) use sampler::{MAX_UNSAMPLED, RULE_PERIOD};
 pub(crate) use timeline::{Party, Slot, TimelineCopy};
 pub(crate) use users::{MAX_USERS, UserSums};
 
+use addresses::{AddressLoads, AddressSampler};
 use classes::SizeClasses;
 use clients::{KnownCounters, ListedClients, Row};
+use clock::WallClock;
 use figures::SharedLoads;
 use histogram::plausible;
 use history::Period;
 use latest::{NotedMessages, Refusals};
 use logins::{Login, LoginTables, OpenConnection};
+use loops::{Departure, LoopDetector};
 use note::SampledMessage;
 use problems::ProblemList;
 use replay::Reassignment;
@@ -109,11 +121,13 @@ pub struct Traffic {
     /// The refused messages since the start.
     denied: SharedLoads,
     logins: Mutex<LoginTables>,
+    loops: Mutex<LoopDetector>,
     /// It is locked before the clients and the users, so that a report sees all three in the same slot.
     timeline: Mutex<Timeline>,
     clients: ListedClients,
     users: Mutex<ListedUsers>,
     classes: Mutex<SizeClasses>,
+    addresses: AddressLoads,
     /// The classes of the messages that clients receive.
     deliveries: Mutex<SizeClasses>,
     /// The copies of failed jobs that AMQP consumers may send.
@@ -122,6 +136,7 @@ pub struct Traffic {
     problems: ProblemList,
     sampling: SharedSampling,
     started: Instant,
+    clock: Mutex<WallClock>,
     /// A random number that tells these observations from those of every other start.
     id: u64,
     /// The number of the current second, from 1.
@@ -138,6 +153,7 @@ pub(crate) struct LiveFigures {
     pub(crate) denied: Figures<Load>,
     pub(crate) returning_users: Vec<Returning>,
     pub(crate) returning_clients: Vec<Returning>,
+    pub(crate) addresses: Option<Vec<AddressLoad>>,
 }
 
 /// What a connection keeps from one turn to the next.
@@ -150,6 +166,7 @@ pub struct ConnectionTraffic {
     /// None while its client has always had a row.
     visit: Option<Box<Visit>>,
     sampler: Sampler,
+    addresses: AddressSampler,
     /// The samples of the current turn.
     samples: Vec<SampledMessage>,
     /// Its notes until the broker accepts it.
@@ -212,16 +229,19 @@ impl Traffic {
             totals: Mutex::default(),
             denied: SharedLoads::default(),
             logins: Mutex::default(),
+            loops: Mutex::default(),
             timeline: Mutex::default(),
             clients: ListedClients::default(),
             users: Mutex::default(),
             classes: Mutex::default(),
+            addresses: AddressLoads::default(),
             deliveries: Mutex::default(),
             copies: Mutex::default(),
             noted: Mutex::default(),
             problems: ProblemList::default(),
             sampling: SharedSampling::default(),
             started: now,
+            clock: Mutex::new(WallClock::new(SystemTime::now(), now.elapsed())),
             id: RandomState::new().hash_one(SystemTime::now()),
             second: AtomicU64::new(1),
             second_began: Mutex::new(now),
@@ -246,11 +266,42 @@ impl Traffic {
             note: &|| Note::of_sender(fields, limits, ""),
         };
         connection.open = Some(lock(&self.logins).add(&login));
+        self.addresses
+            .log_in(&mut connection.addresses, fields.identity.vhost);
+    }
+
+    /// Records the end of a connection that the broker had accepted, and lists the loop that it belongs to.
+    pub(crate) fn log_out(&self, fields: &ConnectionFields<'_>, limits: &Limits, lasted: Duration) {
+        let who = fields.identity;
+        let id = who
+            .client
+            .filter(|id| !id.is_empty() && limits.syntax() == AddressSyntax::Topic);
+        let found = lock(&self.loops).add(&Departure {
+            id: id.map(|id| (who.vhost, id)),
+            peer: fields.peer.ip(),
+            lasted,
+            second: self.second.load(Relaxed),
+        });
+        if let Some(found) = found {
+            self.problems.add_loop(fields, found);
+        }
     }
 
     /// Begins a turn of a connection, and returns its [`Meter::noted_from`].
     #[inline]
     pub(crate) fn begin_turn(&self, connection: &mut ConnectionTraffic) -> [u64; 2] {
+        let [sent, received] = self.begin_sampling(connection);
+        self.addresses
+            .begin_turn(&mut connection.addresses, self.second.load(Relaxed) as u32);
+        [
+            sent.min(connection.addresses.lottery.shown_from()),
+            received,
+        ]
+    }
+
+    /// The part of [`Traffic::begin_turn`] that asks for sizes and new addresses.
+    #[inline]
+    fn begin_sampling(&self, connection: &mut ConnectionTraffic) -> [u64; 2] {
         let sampler = &mut connection.sampler;
         if connection.reloads != self.reloads() {
             connection.reloads = self.reloads();
@@ -278,6 +329,7 @@ impl Traffic {
         if has_messages || has_samples {
             let row = self.clients.add(connection, meter, || *fields);
             let may_need_row = connection.user.add(meter);
+            connection.addresses.lottery.end_turn(meter);
             if !connection.samples.is_empty() {
                 self.add_denied(connection);
             }
@@ -289,6 +341,10 @@ impl Traffic {
 
         if !connection.early.is_empty() && fields.is_accepted {
             self.add_early(connection, &fields);
+        }
+        if connection.addresses.has_newcomers() {
+            self.addresses
+                .admit(&mut connection.addresses, &fields, connection.reloads);
         }
     }
 
@@ -309,20 +365,33 @@ impl Traffic {
         self.sampling.least_of_largest.store(smallest, Relaxed);
     }
 
+    /// Records what the system's clock shows now.
+    pub(crate) fn set_time(&self, now: SystemTime) {
+        lock(&self.clock).follow(WallClock::new(now, self.uptime()));
+    }
+
+    /// The time until the next second of the clock begins.
+    pub(crate) fn rest_of_second(&self) -> Duration {
+        let second = Duration::from_secs(1);
+        second - lock(&self.clock).part_of(second, self.uptime())
+    }
+
     /// Begins a new second. `sums` returns the messages of all clients since the start, by direction.
     pub fn begin_second(&self, now: Instant, sums: impl Fn() -> [Sums; 2]) {
         let earlier = Duration::from_secs(self.second.load(Relaxed) - 1);
         let uptime = now.saturating_duration_since(self.started);
         self.second.store(uptime.as_secs() + 1, Relaxed);
         self.sampling.budget.refill();
+        self.addresses.begin_second();
         let began = std::mem::replace(&mut *lock(&self.second_began), now);
         let lasted = now.saturating_duration_since(began);
 
-        let minute = (uptime.as_secs() / 60) as u32 + 1;
+        let clock = *lock(&self.clock);
+        let minute = clock.minute(uptime);
         let all = self.reading(sums());
         self.clients.end_second(lasted, minute);
         lock(&self.users).end_second(lasted, minute);
-        lock(&self.timeline).end_second(uptime, all, |period| {
+        lock(&self.timeline).end_second(uptime, clock, all, |period| {
             Rankings::new(
                 &self.clients.end_slot(period),
                 lock(&self.users).end_slot(period),
@@ -338,6 +407,7 @@ impl Traffic {
             lock(&self.totals).begin(period, all.sums, all.denied);
             if period == Period::Hour {
                 lock(&self.logins).begin_period();
+                self.addresses.begin_period();
             }
             let smallest = lock(&self.noted).forget(now);
             self.sampling.least_of_largest.store(smallest, Relaxed);
@@ -346,7 +416,8 @@ impl Traffic {
 
     /// The timeline until now. `all` are the messages of all clients since the start, by direction.
     pub(crate) fn timeline(&self, all: [Sums; 2]) -> TimelineCopy {
-        lock(&self.timeline).copy(self.uptime(), self.reading(all), |period| {
+        let clock = *lock(&self.clock);
+        lock(&self.timeline).copy(self.uptime(), clock, self.reading(all), |period| {
             Rankings::new(
                 &self.clients.in_slot(period),
                 lock(&self.users).in_slot(period),
@@ -364,8 +435,13 @@ impl Traffic {
     /// The figures of all clients together that a snapshot lacks.
     pub(crate) fn live_figures(&self) -> LiveFigures {
         let denied = lock(&self.totals).denied(self.denied.read());
+        let addresses = self
+            .addresses
+            .has_estimates()
+            .then(|| self.addresses.latest());
         let logins = lock(&self.logins);
         LiveFigures {
+            addresses,
             denied,
             returning_users: logins.users.returning(),
             returning_clients: logins.clients.returning(),
@@ -410,7 +486,12 @@ impl Traffic {
     /// What the sums of the last hour and the last day cover: at least that time, and at most a third or a
     /// sixth more.
     pub fn covered(&self) -> [Duration; 2] {
-        Period::ALL.map(|period| period.covered(self.uptime()))
+        let Latest { hour, day } = self.covered_spans();
+        [hour, day]
+    }
+
+    pub(crate) fn covered_spans(&self) -> Latest<Duration> {
+        Latest::new(|period| period.covered(self.uptime()))
     }
 
     /// The messages of all clients in the last hour and the last day, by direction, from those since the

@@ -15,6 +15,9 @@ pub(crate) enum ProblemKind {
     Denied,
     WouldBeDenied,
     BrokerRefusedLogin,
+    ReconnectLoop,
+    SharedClientId,
+    LoginFlood,
     Blocked,
     DroppedAfterDetach,
     RemoteGuest,
@@ -41,7 +44,7 @@ pub(crate) enum ProblemKind {
 }
 
 impl ProblemKind {
-    /// The message of its log line, and its name in `top` and in snapshots.
+    /// Its name in `top` and in snapshots, and the message of its log line if it has one.
     pub(crate) fn name(&self) -> &'static str {
         match self {
             Self::ClientRejected => "client rejected",
@@ -55,6 +58,9 @@ impl ProblemKind {
             Self::Denied => "client denied",
             Self::WouldBeDenied => "client would be denied",
             Self::BrokerRefusedLogin => "broker refused login",
+            Self::ReconnectLoop => "reconnect loop",
+            Self::SharedClientId => "client id shared",
+            Self::LoginFlood => "login flood",
             Self::Blocked => "broker blocks publishers",
             Self::DroppedAfterDetach => "messages dropped after detach",
             Self::RemoteGuest => "remote guest accepted",

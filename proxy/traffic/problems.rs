@@ -14,8 +14,9 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use super::ProblemKind::{self, Blocked, BrokerRefusedLogin, DroppedAfterDetach, RemoteGuest};
+use super::loops::{FLOOD_RATE, Loop, LoopKind};
 use crate::lock::lock;
-use crate::names::{ConnectionFields, bounded, names};
+use crate::names::{ConnectionFields, bounded, claimed_client, names};
 
 /// The problems, the oldest first.
 #[derive(Debug, Default)]
@@ -72,11 +73,23 @@ pub(crate) struct ProblemReport {
     pub(crate) kind: String,
     /// The user, or else the client id, of a client that the broker has accepted.
     pub(crate) client: Option<String>,
+    /// The client id, if the problem concerns only one client of that user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) client_id: Option<String>,
+    /// The vhost of that client.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) vhost: Option<String>,
     /// The name in a refused login. Anybody can claim it, so the problem belongs to no user's row.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) claimed_name: Option<String>,
+    /// The client id of the latest client, if that has claimed a user too and the broker has not accepted it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) claimed_client: Option<String>,
     /// The IP address of the latest client.
     pub(crate) peer: Option<IpAddr>,
+    /// The IP addresses that share a client id.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) peers: Vec<IpAddr>,
     /// An error, a rule or an address.
     pub(crate) text: String,
     /// How often it happened.
@@ -97,8 +110,12 @@ impl ProblemReport {
         Self {
             kind: kind.to_owned(),
             client: None,
+            client_id: None,
+            vhost: None,
             claimed_name: None,
+            claimed_client: None,
             peer: None,
+            peers: Vec::new(),
             text: bounded(text).into_owned(),
             count: 1,
             waiting_bytes: None,
@@ -108,9 +125,12 @@ impl ProblemReport {
     }
 
     fn of_client(kind: &ProblemKind, fields: &ConnectionFields<'_>, text: &str) -> Self {
-        let [_, user, _, id, _] = names(fields).map(|name| name.filter(|name| !name.is_empty()));
+        let [vhost, user, _, id, _] =
+            names(fields).map(|name| name.filter(|name| !name.is_empty()));
         Self {
             client: user.or(id).map(Into::into),
+            vhost: vhost.map(Into::into),
+            claimed_client: claimed_client(fields).map(Into::into),
             peer: Some(fields.peer.ip()),
             ..Self::new(kind.name(), text)
         }
@@ -122,6 +142,7 @@ impl ProblemReport {
 
     fn is_like(&self, other: &Self) -> bool {
         (&self.kind, &self.client, &self.text) == (&other.kind, &other.client, &other.text)
+            && self.vhost == other.vhost
             && (self.client.is_some() || self.peer == other.peer || self.is_denial())
     }
 
@@ -131,7 +152,7 @@ impl ProblemReport {
 }
 
 impl ProblemList {
-    /// Records a problem of a client. Problems with the same kind, client and text are counted together.
+    /// Records a problem of a client. Problems with the same kind, client, vhost and text are counted together.
     #[cold]
     pub(crate) fn add(&self, kind: ProblemKind, fields: &ConnectionFields<'_>, text: &str) {
         let problem = ProblemReport::of_client(&kind, fields, text);
@@ -180,14 +201,16 @@ impl ProblemList {
         Some(known.map_or(1, |known| known.report.count))
     }
 
-    /// Records a login that the broker has refused. Its text has the claimed name, so that each view shows that.
+    /// Records a login that the broker has refused. Its text has the claimed names, so that each view shows them.
     /// Returns whether a warning is due.
     pub(crate) fn add_refused_login(&self, fields: &ConnectionFields<'_>, why: &str) -> bool {
         let [.., claimed] = names(fields);
         let claimed_name = claimed.filter(|name| !name.is_empty()).map(String::from);
-        let text = match &claimed_name {
-            Some(name) => format!("as {name}: {why}"),
-            None => format!("without a name: {why}"),
+        let text = match (&claimed_name, claimed_client(fields)) {
+            (Some(name), Some(id)) => format!("as {name}, client id {id}: {why}"),
+            (Some(name), None) => format!("as {name}: {why}"),
+            (None, Some(id)) => format!("as {id}: {why}"),
+            (None, None) => format!("without a name: {why}"),
         };
 
         let problem = ProblemReport {
@@ -195,6 +218,50 @@ impl ProblemList {
             ..ProblemReport::of_client(&BrokerRefusedLogin, fields, &text)
         };
         self.count(BrokerRefusedLogin, problem)
+    }
+
+    /// Records the connections of a login loop. Its text has the id and the addresses, so that each view shows them.
+    pub(super) fn add_loop(&self, fields: &ConnectionFields<'_>, found: Loop) {
+        let [_, user, _, id, _] = names(fields);
+        let id = id.unwrap_or_default();
+        let (kind, text, peers) = match found.kind {
+            LoopKind::Reconnects => {
+                let text =
+                    format!("{id} keeps logging in; devices at one address may share this id");
+                (ProblemKind::ReconnectLoop, text, Vec::new())
+            }
+            LoopKind::SharedId(peers) => {
+                let addresses = Vec::from_iter(peers.iter().map(IpAddr::to_string)).join(" and ");
+                (
+                    ProblemKind::SharedClientId,
+                    format!("{addresses} take turns as {id}"),
+                    peers,
+                )
+            }
+            LoopKind::Flood => {
+                let user = user
+                    .filter(|name| !name.is_empty())
+                    .map(|name| format!(" as {name}"));
+                let text = format!(
+                    "{FLOOD_RATE} or more brief connections a second{}",
+                    user.unwrap_or_default()
+                );
+                (ProblemKind::LoginFlood, text, Vec::new())
+            }
+        };
+
+        let mut problem = ProblemReport {
+            peers,
+            count: found.connections,
+            ..ProblemReport::of_client(&kind, fields, &text)
+        };
+        if kind == ProblemKind::LoginFlood {
+            // The address is to blame, and not the fleet whose user it has.
+            problem.client = None;
+        } else {
+            problem.client_id = Some(id.into_owned());
+        }
+        self.count(kind, problem);
     }
 
     /// Records messages that have arrived on a channel or link that sizegate had closed.

@@ -47,7 +47,7 @@ pageTest("a chosen slot names its senders, also one that has left", async (visit
   await visit.has("#slot", "Users sensor 230 msg/s orders 12 msg/s");
   assert.equal((await visit.column("Busiest users", "User"))[0], "sensor");
   await visit.go("/overview?span=day");
-  await visit.has("#slot", "10:50, 3 h ago", "search reindex");
+  await visit.has("#slot", "10:40, 3 h ago", "search reindex");
   await page.selectOption("#way", "received");
   await visit.has("#slot", "0 B/s received", "Clients none");
 });
@@ -57,13 +57,13 @@ pageTest("traffic, refusals and problems have tabs", async (visit, page) => {
   visit.report.by_user[3].sent.largest_is_earlier.hour = true;
   await visit.open();
   await page.click("#tabs >> text=Traffic");
-  await visit.has("tr", "camera 2.1 GiB 3,600 610 KiB/s 1 2 1.5 MiB 38 % of 4 MiB 0 iot 30 clients", "8 16 – limit 1 MiB");
+  await visit.has("tr", "camera 2.1 GiB 3,600 610 KiB/s 1 2 1.5 MiB 38 % of 4 MiB 0 iot 30 clients", "8 16 4 KiB limit 1 MiB");
   await page.selectOption("#span", "day");
   await visit.has("tr", "camera 50.3 GiB 86,400 610 KiB/s 1 3");
   await page.click(".choices >> text=Clients");
   await visit.has("main", "This table is full", "sensor sensor-0800");
   await page.click(".choices >> text=Addresses");
-  await visit.has("tr", "orders/data 1.5 MiB (2 h ago) 150 % of 1 MiB 45 --max-message-size orders shop");
+  await visit.has("tr", "orders/data ≈ 340 MiB ≈ 43,000 1.5 MiB (2 h ago) 150 % of 1 MiB 45 --max-message-size orders shop");
   await page.click(".choices >> text=Largest messages");
   await visit.has("tr", "sensor sensor-0777 2 MiB 1 MiB 38 min ago roof/dump send iot 10.0.4.1");
   await page.click("#tabs >> text=Refusals 46");
@@ -143,4 +143,47 @@ pageTest("a block, an ended dry run and an incomplete figure are each called by 
   await visit.go("/traffic?by=clients");
   await page.click("th >> text='Logins'");
   await visit.has("tbody tr:first-child", "sensor sensor-0783 ≥ 840 KiB", "amqp091 1 900");
+});
+
+pageTest("a period that the start has cut names the start, and slots have sizegate's times", async (visit, page) => {
+  const { report } = visit;
+  const slots = report.timeline.hour.slice(-3);
+  slots[0].began_at += 58;
+  Object.assign(report, { uptime_seconds: 92, started_at: slots[0].began_at, attention: [] });
+  report.timeline.hour = slots;
+  await page.clock.setSystemTime("2030-01-01T14:17:00Z");
+  await visit.open();
+  await visit.has("main", "Refused since 14:08", "no oversized message since 14:08.", "sizegate started at 14:08");
+  for (const [bar, minute] of ["14:08", "14:09", "14:10"].entries()) {
+    await page.locator("#slots .bar").nth(bar).click();
+    await visit.has("#slot strong", minute);
+  }
+  await visit.go("/refusals?details=user&name=orders");
+  await visit.has("dialog", "Logins 2 since 14:08", "Since 14:08 1,036,800 messages");
+  assert.doesNotMatch(await page.innerText("dialog") + await page.innerText("main"), /last (hour|day)/i);
+});
+
+pageTest("addresses are sorted by their estimated load", async (visit, page) => {
+  Object.assign(visit.report.by_address[1], { address: "cam/…", messages: undefined, bytes: undefined });
+  await visit.open("/traffic?by=addresses");
+  assert.deepEqual(await visit.column("Addresses", "Address"), ["camera/data", "orders/data", "search/data", "sensor/data", "cam/…"]);
+  await page.click("th >> text=Messages");
+  assert.deepEqual(await visit.column("Addresses", "Messages"), ["≈ 830,000", "≈ 43,000", "≈ 29,000", "≈ 3,600", "–"]);
+  await page.click("td >> text=sensor/data");
+  await visit.has("dialog", "in ≈ 830,000 messages in the last hour");
+});
+
+pageTest("another default names only the messages in the vhost of the filter", async visit => {
+  const { by_user: users, search } = visit.report;
+  const orders = users[2];
+  orders.by_vhost = ["east", "west"].map((vhost, at) => ({
+    ...orders, vhosts: [vhost], found_by: [search.terms.push([`vhost:${vhost}`]) - 1],
+    sent: { ...orders.sent, over_other_limits: { hour: Array(24).fill([5, 40][at]), day: [] } },
+  }));
+  await visit.open("/limits");
+  await visit.has("#effect", "46 of these messages: orders (45).");
+  await visit.go("/limits", "vhost:east");
+  await visit.has("#effect", "46 of these messages of all clients, among them orders (5).");
+  await visit.go("/limits", "vhost:iot");
+  await visit.has("#effect", "46 of these messages of all clients.");
 });

@@ -102,12 +102,11 @@ fn a_refused_login_has_its_claimed_name_and_its_address() {
     expect_row(
         &site,
         "problems",
-        &json!({"kind": "broker refused login", "claimed_name": "mallory", "client": null, "peer": "127.0.0.1", "count": 3}),
+        &json!({"kind": "broker refused login", "claimed_name": "mallory", "claimed_client": "c", "client": null, "peer": "127.0.0.1", "count": 3}),
     );
-    assert_eq!(
-        site.sidecar.nth_line("broker refused login", 1)["error"],
-        "return code 5 (not authorized)"
-    );
+    let line = site.sidecar.nth_line("broker refused login", 1);
+    assert_eq!(line["error"], "return code 5 (not authorized)");
+    assert_eq!(line["claimed_client"], "c");
 
     let (mut client, broker) = site.play(&greeting("amqp091")[..2]);
     pass(
@@ -193,4 +192,24 @@ fn top_finds_sizegate_by_its_second_listener() {
     let second = format!("127.0.0.1:{port}");
     let _site = Conversation::start(&["--listen", "127.0.0.1:0", "--listen", &second]);
     assert!(top(&[&format!(":{port}")]).contains(&second));
+    assert!(top(&[&port.to_string()]).contains(&second));
+}
+
+#[test]
+fn an_address_has_its_messages_in_each_protocol() {
+    for protocol in PROTOCOLS {
+        let site = Conversation::start(&[]);
+        let (mut client, mut broker) = site.greeted(protocol);
+        pass(
+            &mut client,
+            &mut broker,
+            &message(protocol, 0, 300),
+            "a message",
+        );
+        expect_row(
+            &site,
+            "by_address",
+            &json!({"messages": 1, "is_estimate": true}),
+        );
+    }
 }

@@ -465,6 +465,14 @@ impl ConnectionRecord {
         let is_denied = event.as_deref().is_some_and(QuotaEvent::is_denial);
         let is_quiet = is_denied && !self.details.is_accepted;
         let fields = self.details.fields(gate);
+        if let Some(limits) = gate
+            .and_then(RelayGate::limits)
+            .filter(|_| fields.is_accepted)
+        {
+            self.services
+                .traffic
+                .log_out(&fields, limits, closed.lasted);
+        }
         if tracing::enabled!(tracing::Level::INFO) && !is_quiet {
             telemetry::closed_with_loss(&fields, ending, closed, lost);
         } else {

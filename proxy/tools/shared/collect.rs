@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::ops::Add;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use gate::policy::{Direction, Limit, Mode, Policy};
 use gate::protocols::{Advertise, Settings};
 use gate::{Histogram, VerdictKind};
 
+use super::address_rows::address_rows;
 use super::marks::{Enforcement, with_marks};
 use super::observed::{Observed, Oversized};
 use super::report::{
@@ -25,7 +27,7 @@ use crate::telemetry::{ClientKey, ClientSums, NotedMessage, Sums};
 use crate::tools::suggest::{Suggested, Watched, suggest};
 use crate::traffic::replay::Judge;
 use crate::traffic::{
-    ByDirection, BySpan, ClientRow, MOST_CLIENTS, MOST_MESSAGES, Note, Peak, Peaks, ProblemKind,
+    ByDirection, ClientRow, Figures, MOST_CLIENTS, MOST_MESSAGES, Note, Peak, Peaks, ProblemKind,
     ProblemReport,
 };
 
@@ -68,6 +70,10 @@ pub(crate) fn full_report(
         advertises_limits,
         policy,
         judge: Judge::new(policy),
+        defaults: ByDirection::new(|direction| {
+            let usage = policy.usage().filter(|usage| usage.direction == direction);
+            usage.last().expect("a default").limit
+        }),
         observed: &observed,
     };
 
@@ -90,14 +96,12 @@ pub(crate) fn full_report(
         no_match_notes: Vec::new(),
         blocked_reason: None,
         search: Search::default(),
-        denied: observed.live.as_ref().map(|live| {
-            ByDirection::new(|direction| Latest::of(*live.denied.of(direction), |load| load))
-        }),
+        denied: observed.live.as_ref().map(|live| live.denied),
         report: LiveReport {
             version: observed.version.clone(),
             listen: observed.listen.clone(),
             uptime_seconds: observed.uptime.as_secs(),
-            covered_seconds: Latest::of(observed.covered, |covered| covered.as_secs()),
+            covered_seconds: observed.covered.map(|covered| covered.as_secs()),
             broker_reachable: observed.is_broker_reachable,
             dry_run: observed.is_dry_run,
             connections: observed.connections,
@@ -114,7 +118,7 @@ pub(crate) fn full_report(
         remote_guest: remote_guest(&observed.problems),
         advertises_limits,
         by_user: rows.users(),
-        by_address: rows.addresses(),
+        by_address: address_rows(&now),
         by_client,
         counted_clients: observed.clients.len(),
         exact_from: [sent.1, received.1],
@@ -129,7 +133,13 @@ pub(crate) fn full_report(
         }),
         timeline: observed
             .timeline
-            .map(|timeline| slots(timeline, observed.uptime.as_secs(), observed.clients.len())),
+            .as_ref()
+            .map(|timeline| slots(timeline, observed.clients.len())),
+        started_at: observed
+            .timeline
+            .as_ref()
+            .map(|timeline| timeline.clock.seconds_at(Duration::ZERO)),
+        has_earlier_sizes: observed.earlier_starts.is_some(),
         rules: observed.rules,
         unlisted_rules: observed.unlisted_rules,
         problems: observed.problems,
@@ -140,6 +150,7 @@ pub(crate) fn full_report(
 pub(super) struct Reporter<'a> {
     pub(super) policy: &'a Arc<Policy>,
     judge: Judge,
+    defaults: ByDirection<&'a Limit>,
     pub(super) advertises_limits: bool,
     /// Its clients are sorted, the one with the most bytes first.
     pub(super) observed: &'a Observed,
@@ -232,17 +243,34 @@ impl Reporter<'_> {
         })
     }
 
+    /// For each other default, the messages that it would refuse of these clients, without zeros at the end.
+    pub(super) fn over_other_limits(
+        &self,
+        clients: &[&ClientRow],
+        direction: Direction,
+    ) -> Latest<Vec<u64>> {
+        let default = self.defaults.of(direction);
+        let affected = clients.iter().filter(|row| {
+            self.general(&row.peaks, direction)
+                .is_some_and(|(limit, is_everywhere)| is_everywhere && limit == **default)
+        });
+        let all = affected.fold(Figures::<Sums>::default(), |all, row| {
+            all.join(row.sums.figures(), Sums::add)
+        });
+        all.of(direction).map(|sums| {
+            let counts = Histogram::BOUNDS.into_iter().map(|limit| sums.above(limit));
+            counts.take_while(|count| *count > 0).collect()
+        })
+    }
+
     /// All messages in one direction, and the smallest other limit with exact refusals.
     ///
     /// The gate reports the rule only of messages over their limit. For all others, it follows from the client,
     /// unless that has rules by address or is not listed.
-    fn direction(&self, direction: Direction, all: BySpan<Sums>) -> (DirectionReport, u64) {
+    fn direction(&self, direction: Direction, all: Latest<Sums>) -> (DirectionReport, u64) {
         let usage = self.policy.usage().filter(|it| it.direction == direction);
-        let (rules, default) = usage
-            .map(|it| it.limit)
-            .enumerate()
-            .last()
-            .expect("a default");
+        let rules = usage.count() - 1;
+        let default = *self.defaults.of(direction);
 
         let mut affected = Vec::new();
         let mut exempt = Vec::new();
@@ -266,8 +294,8 @@ impl Reporter<'_> {
             .unwrap_or(u64::MAX);
         let over_default = *self.observed.over_default.of(direction);
 
-        let refusals = |limit: u64, span: fn(BySpan<Sums>) -> Sums, covered: Duration| {
-            let of = |client: &ClientSums| span(client.latest(direction).into());
+        let refusals = |limit: u64, span: fn(Latest<Sums>) -> Sums, covered: Duration| {
+            let of = |client: &ClientSums| span(*client.figures().of(direction));
             let rest = exempt
                 .iter()
                 .fold(span(all), |rest, client| rest - of(client));
@@ -291,10 +319,10 @@ impl Reporter<'_> {
             }
         };
 
-        let [hour, day] = self.observed.covered;
+        let Latest { hour, day } = self.observed.covered;
         let other_limits = Histogram::BOUNDS.map(|limit| OtherLimit {
             limit,
-            sizes: Latest::of(all, |sums| sums.up_to(limit)),
+            sizes: all.map(|sums| sums.up_to(limit)),
             refused: Latest {
                 hour: refusals(limit, |spans| spans.hour, hour),
                 day: refusals(limit, |spans| spans.day, day),
@@ -304,7 +332,7 @@ impl Reporter<'_> {
         let report = DirectionReport {
             limit: default.size.0,
             rule: default.rule.to_string(),
-            latest: Latest::of(all, count),
+            latest: all.map(count),
             other_limits: other_limits.into(),
         };
         (report, if is_exact { 0 } else { known_from })

@@ -13,8 +13,9 @@ use super::search::{FoundBy, Search};
 use super::timeline::{Rate, SlotReport};
 pub use crate::compat::live::LiveFacts;
 use crate::tools::shared::text::json_text;
+pub use crate::traffic::Latest;
 use crate::traffic::RuleSizes;
-use crate::traffic::{ByDirection, BySpan, Load, ProblemReport, Tally};
+use crate::traffic::{ByDirection, Load, ProblemReport, Tally};
 
 /// What an operator wants to know.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -45,24 +46,11 @@ pub struct LiveReport {
     pub received: DirectionReport,
 }
 
-/// A value for the last hour and one for the last day.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Latest<T> {
-    /// For the last hour.
-    pub hour: T,
-    /// For the last day.
-    pub day: T,
-}
-
-impl<T> Latest<T> {
-    pub(crate) fn of<S>(spans: impl Into<BySpan<S>>, value: impl Fn(S) -> T) -> Self {
-        let BySpan { hour, day } = spans.into();
-        Self {
-            hour: value(hour),
-            day: value(day),
-        }
-    }
-}
+/// The least that each span covers, in seconds, once sizegate has run for so long.
+pub(crate) const SPAN_SECONDS: Latest<u64> = Latest {
+    hour: 3_600,
+    day: 86_400,
+};
 
 /// A client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -243,6 +231,12 @@ pub(crate) struct FullReport {
     /// The rates of all clients together.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) now: Option<ByDirection<Rate>>,
+    /// When sizegate started, in seconds since 1970. None for snapshots, and up to 0.1.10.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) started_at: Option<u64>,
+    /// Whether the largest sizes include those of earlier starts.
+    #[serde(default)]
+    pub(crate) has_earlier_sizes: bool,
     /// The oldest slot comes first, and the current one last.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) timeline: Option<Latest<Vec<SlotReport>>>,
@@ -388,7 +382,7 @@ pub(crate) struct GroupDirection {
     /// The time since a message of about that size was last seen.
     #[serde(default)]
     pub(crate) largest_age_seconds: Option<u64>,
-    /// Whether it was refused before each span, so that the row does not show it.
+    /// Whether it was refused before each span, so that the row does not compare it with its limit.
     #[serde(default)]
     pub(crate) largest_is_earlier: Option<Latest<bool>>,
     /// Whether that message was over the limit that was in force then.
@@ -409,6 +403,10 @@ pub(crate) struct GroupDirection {
     /// The messages in its busiest second; none from a sizegate that does not count them.
     #[serde(default)]
     pub(crate) peak_messages_per_second: Option<Latest<u64>>,
+    /// Only in a user's part for one vhost: its messages that each of the `other_limits` would refuse.
+    /// Zeros at the end are left out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) over_other_limits: Option<Latest<Vec<u64>>>,
     #[serde(flatten)]
     pub(crate) traffic: ClientDirection,
 }
@@ -434,6 +432,15 @@ pub(crate) struct AddressReport {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) limit_percent: Option<u64>,
     pub(crate) over_limit: u64,
+    /// Whether only its load has earned it a row, so that it lacks the sizes and refusals that a shared row has.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_lower_bound: bool,
+    /// Its messages and bytes in the last hour. None in a snapshot, and for a row of several addresses.
+    #[serde(flatten)]
+    pub(crate) load: Option<Load>,
+    /// Marks `load`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_estimate: bool,
     /// Its figures in each vhost, if it has several.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) by_vhost: Vec<Self>,

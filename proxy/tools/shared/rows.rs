@@ -1,7 +1,7 @@
-//! The report's rows for users, clients and addresses.
+//! The report's rows for users and clients.
 //!
-//! A user or an address with several vhosts also gets a row for each of them, which a filter shows instead. For a
-//! user, these are the sums of its listed clients.
+//! A user with several vhosts also gets a row for each of them, which a filter shows instead.
+//! These are the sums of its listed clients.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -11,16 +11,15 @@ use gate::policy::{AddressSyntax, Limit};
 use gate::{Direction, VerdictKind};
 
 use super::collect::{Reporter, count, name};
-use super::marks::{MANY_USERS, NO_USER, are_several};
+use super::marks::{NO_USER, are_several};
 use super::report::{
-    AddressReport, ClientDirection, ClientName, ClientReport, Count, GroupDirection, GroupReport,
-    Latest,
+    ClientDirection, ClientName, ClientReport, Count, GroupDirection, GroupReport, Latest,
 };
 use super::timeline::Rate;
 use crate::cli::counted;
 use crate::traffic::{
-    Busiest, BySpan, ClientRow, Figures, Load, LoginFigures, MAX_USERS, MOST_CLIENTS, Note, Peaks,
-    Recent, Returning, Sighting, SizeClass, UserSums, smallest_similar,
+    Busiest, ClientRow, Figures, Load, LoginFigures, MAX_USERS, MOST_CLIENTS, Note, Peaks, Recent,
+    Returning, Sighting, UserSums,
 };
 
 pub(super) struct Rows<'a>(pub(super) &'a Reporter<'a>);
@@ -109,41 +108,6 @@ impl Rows<'_> {
         sorted(rows.collect())
     }
 
-    pub(super) fn addresses(&self) -> Vec<AddressReport> {
-        let mut by_address = BTreeMap::<_, Vec<_>>::new();
-        for class in &self.0.observed.classes {
-            let address = match class.prefix.as_deref() {
-                None if !class.largest.address.is_empty() => class.largest.address.clone(),
-                prefix => format!("{}…", prefix.unwrap_or_default()),
-            };
-            by_address.entry(address).or_default().push(class);
-        }
-
-        let rows = by_address.iter().filter_map(|(address, classes)| {
-            let mut row = self.address(address, classes)?;
-
-            let mut by_vhost = BTreeMap::<_, Vec<_>>::new();
-            for &class in classes {
-                by_vhost
-                    .entry(&class.largest.client.vhost)
-                    .or_default()
-                    .push(class);
-            }
-            if are_several(by_vhost.keys().map(|vhost| vhost.as_deref())) {
-                row.by_vhost.extend(
-                    by_vhost
-                        .values()
-                        .filter_map(|own| self.address(address, own)),
-                );
-            }
-            Some(row)
-        });
-
-        let mut rows = Vec::from_iter(rows);
-        rows.sort_by_key(|row| Reverse(row.largest));
-        rows
-    }
-
     fn client(&self, names: ClientName, usage: &Usage) -> Option<GroupReport> {
         let limits = usage.peaks.sightings().next()?.note.limits(self.0.policy);
         Some(GroupReport {
@@ -159,13 +123,13 @@ impl Rows<'_> {
     fn user(&self, name: &str, usage: &Usage, clients: &[&ClientRow]) -> Option<GroupReport> {
         let listed = Usage::of_clients(clients);
         let is_full = self.0.observed.clients.len() >= MOST_CLIENTS;
-        let lacks = |span: fn(BySpan<Count>) -> Count| {
+        let lacks = |span: fn(Latest<Count>) -> Count| {
             let messages = |usage: &Usage| {
                 span(usage.counts.sent).messages + span(usage.counts.received).messages
             };
             is_full && (usage.recent.is_partial.day || messages(&listed) < messages(usage))
         };
-        let lacks_clients = BySpan {
+        let lacks_clients = Latest {
             hour: lacks(|counts| counts.hour),
             day: lacks(|counts| counts.day),
         };
@@ -207,10 +171,13 @@ impl Rows<'_> {
                 part.peaks.add(sighting);
             }
 
-            row.by_vhost.push(GroupReport {
-                from: from(&own),
-                ..self.group(name, &part, &own)?
-            });
+            let mut report = self.group(name, &part, &own)?;
+            report.from = from(&own);
+            report.sent.over_other_limits =
+                Some(self.0.over_other_limits(&own, Direction::ToBroker));
+            report.received.over_other_limits =
+                Some(self.0.over_other_limits(&own, Direction::ToClient));
+            row.by_vhost.push(report);
         }
         Some(row)
     }
@@ -243,7 +210,7 @@ impl Rows<'_> {
             connections: logins.map(|figures| figures.connections),
             logins: logins.map(|figures| figures.logins),
             logins_is_lower_bound: logins.is_some_and(|figures| figures.is_partial),
-            is_lower_bound: Latest::of(usage.recent.is_partial, |is_partial| is_partial),
+            is_lower_bound: usage.recent.is_partial,
             may_withhold: self.0.advertises_limits && is_told && sent.traffic.limit > 0,
             by_vhost: Vec::new(),
             found_by: Vec::new(),
@@ -274,10 +241,9 @@ impl Rows<'_> {
             limit_percent: None,
             standing: None,
             now: timeline.map(|timeline| Rate::of(*usage.recent.loads.of(direction), timeline)),
-            denied: timeline.map(|_| Latest::of(*usage.recent.denied.of(direction), |load| load)),
-            peak_messages_per_second: usage
-                .busiest
-                .map(|busiest| Latest::of(*busiest.of(direction), |most| most)),
+            denied: timeline.map(|_| *usage.recent.denied.of(direction)),
+            peak_messages_per_second: usage.busiest.map(|busiest| *busiest.of(direction)),
+            over_other_limits: None,
             traffic: with_limit(&limit, *usage.counts.of(direction)),
         })
     }
@@ -301,49 +267,12 @@ impl Rows<'_> {
         };
         usage.peaks.add(&Sighting::of(&returning.note));
         usage.recent.logins = Some(returning.figures);
-        usage.recent.is_partial =
-            [observed.clients.len() >= MOST_CLIENTS || observed.users.len() >= MAX_USERS; 2].into();
+        let is_full = observed.clients.len() >= MOST_CLIENTS || observed.users.len() >= MAX_USERS;
+        usage.recent.is_partial = Latest {
+            hour: is_full,
+            day: is_full,
+        };
         usage
-    }
-
-    /// The row for the classes of one address, of which the largest comes first.
-    fn address(&self, address: &str, classes: &[&SizeClass]) -> Option<AddressReport> {
-        let mut users = Vec::new();
-        for class in classes {
-            let user = String::from(match class.largest.client.user {
-                _ if class.has_several_users => MANY_USERS,
-                Some(_) => class.largest.user().unwrap_or("(unverified user)"),
-                None => NO_USER,
-            });
-            if !users.contains(&user) {
-                users.push(user);
-            }
-        }
-
-        let largest = &classes.first()?.largest;
-        let limit = self.0.limit(largest);
-        let similar = classes
-            .iter()
-            .filter(|class| smallest_similar(class.largest.size) == smallest_similar(largest.size));
-        Some(AddressReport {
-            address: address.to_owned(),
-            users,
-            vhosts: classes
-                .iter()
-                .filter_map(|class| class.largest.client.vhost.clone())
-                .collect(),
-            largest: largest.size,
-            largest_age_seconds: similar
-                .map(|class| class.last_seen.elapsed().as_secs())
-                .min(),
-            limit: limit.size.0,
-            rule: limit.rule.to_string(),
-            limit_percent: None,
-            over_limit: classes.iter().map(|class| class.over_limit).sum(),
-            by_vhost: Vec::new(),
-            found_by: Vec::new(),
-            refusals: Vec::new(),
-        })
     }
 }
 
@@ -351,17 +280,16 @@ impl Usage {
     fn of_client(row: &ClientRow) -> Self {
         Self {
             peaks: row.peaks.clone(),
-            counts: row.sums.sums.map(|spans| spans.map(count)).into(),
+            counts: row.sums.figures().map(count),
             busiest: Some(row.busiest),
             recent: row.recent,
         }
     }
 
     fn of_user(user: &UserSums) -> Self {
-        let counts: [[_; 2]; 2] = user.counts.into();
         Self {
             peaks: user.peaks.clone(),
-            counts: counts.map(|spans| spans.map(Count::of)).into(),
+            counts: user.counts.map(Count::of),
             busiest: Some(user.busiest),
             recent: user.recent,
         }
@@ -394,11 +322,11 @@ fn notes<'a>(usage: &'a Usage, clients: &'a [&ClientRow]) -> impl Iterator<Item 
         .map(|sighting| &*sighting.note)
 }
 
-fn with_limit(limit: &Limit, counts: BySpan<Count>) -> ClientDirection {
+fn with_limit(limit: &Limit, counts: Latest<Count>) -> ClientDirection {
     ClientDirection {
         limit: limit.size.0,
         rule: limit.rule.to_string(),
-        latest: Latest::of(counts, |count| count),
+        latest: counts,
     }
 }
 

@@ -257,7 +257,17 @@ pub(super) struct Oversized {
 pub(super) struct Problem {
     pub(super) kind: String,
     pub(super) client: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) client_id: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) vhost: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) claimed_name: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) claimed_client: Option<String>,
     pub(super) peer: Option<IpAddr>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) peers: Vec<IpAddr>,
     pub(super) text: String,
     pub(super) count: u64,
     pub(super) age: u32,
@@ -347,16 +357,5 @@ impl<T> Ways<T> {
 
     pub(super) fn map<S>(self, load: impl Fn(T) -> S) -> [S; 2] {
         [self.sent, self.received].map(load)
-    }
-}
-
-impl<T> Spans<T> {
-    pub(super) fn of<S>(values: [S; 2], store: impl Fn(S) -> T) -> Self {
-        let [hour, day] = values.map(store);
-        Self { hour, day }
-    }
-
-    pub(super) fn map<S>(self, load: impl Fn(T) -> S) -> [S; 2] {
-        [self.hour, self.day].map(load)
     }
 }

@@ -1,11 +1,14 @@
 //! The tools together, on sites that overflow their tables and run for months.
 
 mod blame;
+mod busy_addresses;
 mod cases;
 mod crowded_sites;
+mod loops;
 mod mixed_sites;
 mod random_sites;
 mod restarts;
+mod times;
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -8,7 +8,7 @@ import { card, note, quiet, render, tag, titled } from "./dom.js";
 import { nothing } from "./filter.js";
 import { table } from "./table.js";
 import { nameLink } from "./view.js";
-import { counted } from "./words.js";
+import { counted, period } from "./words.js";
 
 /**
  * @param {Report} report
@@ -31,7 +31,7 @@ export function drawRefusals(report, matches) {
         },
         {
           heading: "Messages",
-          meaning: "Its messages over their limit in the last hour, including those that the list below lacks.",
+          meaning: `Its messages over their limit ${period(report, "hour")}, including those that the list below lacks.`,
           value: item => item.count,
           cell: item => tag("strong", { class: item.severity }, item.summary),
         },
@@ -40,7 +40,7 @@ export function drawRefusals(report, matches) {
       sortBy: "Messages",
       most: 8,
     })),
-    card(titled("Over the limit in the last hour", unlisted),
+    card(titled(`Over the limit ${period(report, "hour")}`, unlisted),
       refusalTable(report, "Refusals", matches.oversized) ?? nothing("sizegate has seen no such message.", report.no_match_notes)));
 }
 
@@ -85,9 +85,9 @@ function resultOf(row) {
 export const problemTable = (report, label, rows, most) => table({
   label,
   rows,
-  key: row => [row.kind, row.client, row.text],
+  key: row => [row.kind, row.client, row.vhost, row.text],
   columns: [
-    { heading: "Problem", meaning: "The message of its log line. Search the log for it.", value: row => row.kind, layout: "prose" },
+    { heading: "Problem", meaning: "Most problems are also in the log, with this text as their message.", value: row => row.kind, layout: "prose" },
     WHEN,
     { heading: "Count", meaning: "How often it happened.", value: row => row.count },
     { heading: "Detail", meaning: "The error, the rule or the address.", value: row => row.text, layout: "prose" },
@@ -101,7 +101,7 @@ export const problemTable = (report, label, rows, most) => table({
         return client ? nameLink("client", client.name, client.vhosts[0]) : name;
       },
     },
-    PEER,
+    report.has_vhosts && VHOST, PEER,
   ],
   most,
 });

@@ -13,6 +13,8 @@ export interface Report extends Record<Way, Totals> {
   version: string;
   listen: string[];
   uptime_seconds: number;
+  started_at: number;
+  has_earlier_sizes: boolean;
   covered_seconds: Record<Span, number>;
   reload_age_seconds: number | null;
   connections: number;
@@ -84,6 +86,7 @@ export interface Group extends Findable, Record<Way, GroupWay> {
 
 export interface GroupWay extends Peak, Rate, Record<Span, Count> {
   largest_address?: string;
+  over_other_limits?: Record<Span, number[]>;
   largest_is_earlier: Record<Span, boolean>;
   peak_messages_per_second: Record<Span, number> | null;
   denied: Record<Span, Volume>;
@@ -94,6 +97,9 @@ export interface Address extends Findable, Peak {
   users: string[];
   vhosts: string[];
   over_limit: number;
+  is_lower_bound?: boolean;
+  messages?: number;
+  bytes?: number;
   by_vhost?: Address[];
   refusals?: number[];
 }
@@ -134,6 +140,7 @@ export interface Rule extends Findable, Peak {
 export interface Problem {
   kind: string;
   client: string | null;
+  vhost?: string;
   peer: string | null;
   text: string;
   count: number;
@@ -141,6 +148,7 @@ export interface Problem {
 }
 
 export interface Slot extends Record<Way, Count>, Record<"senders" | "receivers", BusyLists> {
+  began_at: number;
   age_seconds: number;
   seconds: number;
 }

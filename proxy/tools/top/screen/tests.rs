@@ -183,7 +183,7 @@ fn each_order_puts_its_leader_first_and_shows_its_column() {
         ("r", ["> archive", "RECEIVED▾"]),
         ("n", ["> archive shop 2Ki/s", "received now"]),
         ("x", ["> sensor", "OVER▾"]),
-        ("%d↓", ["> uploader", "last day"]),
+        ("%d↓", ["> uploader", "h hour"]),
     ] {
         desk.expect(keys, &parts);
     }
@@ -315,7 +315,10 @@ fn the_details_of_a_client_explain_its_vanished_message() {
     );
     desk.expect("\x1b", &["Filter: 0777"]);
     desk.expect("/0001\n", &["!refused"]);
-    desk.expect("\n", &["Client id sensor-0001", "last hour: none listed"]);
+    desk.expect(
+        "\n",
+        &["Client id sensor-0001", "since 00:00 UTC: none listed"],
+    );
 }
 
 #[test]
@@ -330,7 +333,7 @@ fn each_view_shows_full_tables_with_wide_and_control_characters() {
     let mut desk = Desk::new(report);
     for size in [(80, 24), (160, 50)] {
         desk.size = size;
-        for view in ["1", "2", "3", "4", "5", "6\n", "7", "8"] {
+        for view in ["1", "2", "3", "4l", "5n", "6\n", "7", "8"] {
             desk.expect(view, &["0工場�[2J��<U+009B>e\u{301}", "q quit"]);
             desk.press("\n⇲\x1b⇲→\n");
         }
@@ -430,7 +433,7 @@ fn the_new_parts_are_unavailable_from_an_older_sizegate() {
         "3",
         &[
             "rates are unavailable",
-            "last hour USER",
+            "since 00:00 UTC USER",
             "> search",
             "!NOW",
         ],
