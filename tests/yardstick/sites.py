@@ -175,7 +175,6 @@ class Site:
         prefix, plugin = ("mqtt.", "rabbitmq_mqtt") if serves_mqtt else ("", "rabbitmq_amqp1_0")
         # A write that blocks for 30 s ends a connection. Like the heartbeat, that time is shortened.
         lines = [
-            *(["listeners.tcp = none"] if serves_mqtt else []),
             f"{prefix}listeners.tcp.1 = {plain}",
             f"{prefix}listeners.ssl.1 = {tls}",
             f"ssl_options.certfile = {self.certificate}",
@@ -185,6 +184,9 @@ class Site:
             f"tcp_listen_options.send_timeout = {HEARTBEAT * 1000}",
             f"max_message_size = {limit or 16 << 20}",
         ]
+        if serves_mqtt:
+            # The plugin does not start with a larger limit than the broker's.
+            lines += ["listeners.tcp = none", f"mqtt.max_packet_size_authenticated = {limit or 16 << 20}"]
         (home / "rabbitmq.conf").write_text("\n".join(lines) + "\n")
         (home / "enabled_plugins").write_text(f"[{plugin}].\n")
         node = [release, str(home), str(next(ports)), str(next(ports))]
