@@ -33,6 +33,7 @@ pub(super) struct LinkCredit {
     grant: Option<Grant>,
     /// The encoded properties of that flow.
     properties: Option<Box<[u8]>>,
+    drain_end: DrainEnd,
     /// The link-credit of the last flow that granted more or less credit in total. A flow that only
     /// repeats the total does not count.
     granted: u32,
@@ -41,6 +42,21 @@ pub(super) struct LinkCredit {
     /// The credit that was withheld in the last flow to the sender. Deliveries for the credit in that
     /// flow may still arrive.
     withheld: u32,
+}
+
+/// Who tells the receiver that its drain has ended. Libraries expect exactly one such flow, and some ignore the
+/// delivery-count of any other.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum DrainEnd {
+    #[default]
+    BySender,
+    /// The sender has ended it before a renewal arrived, and may not do so again if deliveries use that credit up.
+    Owed {
+        /// The credit that the sender has returned without the receiver's knowledge.
+        unseen: u32,
+    },
+    /// sizegate has done so in the sender's name.
+    Sent,
 }
 
 /// The credit in a receiver's flow.
@@ -107,28 +123,74 @@ impl LinkCredit {
         self.unsettled
     }
 
-    /// Records a sender's flow. Returns the fields that change on the way to the receiver. `is_refusing` says whether
-    /// the current delivery is refused.
-    pub(super) fn report(&mut self, flow: &Flow, is_refusing: bool) -> Vec<(usize, Scalar)> {
+    /// Records a sender's flow. Returns the fields that change on the way to the receiver, or none if the receiver must
+    /// not see the link's fields. `is_refusing` says whether the current delivery is refused.
+    pub(super) fn report(
+        &mut self,
+        flow: &Flow,
+        has_properties: bool,
+        is_refusing: bool,
+    ) -> Option<Vec<(usize, Scalar)>> {
+        let begun = self.begun;
+        let seen = flow
+            .delivery_count
+            .map(|count| self.seen(count, is_refusing));
+        let credit = seen.and_then(|seen| self.credit_unknown_to_sender(flow, seen));
+        let is_end = flow.drain && flow.link_credit == Some(0);
+        let is_early_end = is_end && credit.is_some();
+
+        let says_no_more = is_end && !flow.echo && !has_properties;
+        if says_no_more && is_early_end {
+            let unseen = self.unseen().wrapping_add(self.begun.wrapping_sub(begun));
+            self.drain_end = DrainEnd::Owed { unseen };
+            return None;
+        }
+        if says_no_more && self.drain_end == DrainEnd::Sent {
+            return None;
+        }
+
+        self.drain_end = match self.drain_end {
+            _ if is_early_end => DrainEnd::Owed { unseen: 0 },
+            DrainEnd::Owed { .. } if is_end => DrainEnd::BySender,
+            DrainEnd::Owed { .. } => DrainEnd::Owed { unseen: 0 },
+            other => other,
+        };
+        self.answer_echo();
+
+        let count = seen.filter(|_| seen != flow.delivery_count);
+        let changes = [
+            count.map(|count| (Flow::DELIVERY_COUNT, uint(count))),
+            credit.map(|credit| (Flow::LINK_CREDIT, uint(credit))),
+            is_early_end.then(|| (Flow::DRAIN, boolean(false))),
+        ];
+        Some(changes.into_iter().flatten().collect())
+    }
+
+    /// The receiver's delivery-count for the end of its drain, if sizegate has to send that now.
+    pub(super) fn take_drain_end(&mut self) -> Option<u32> {
+        if !matches!(self.drain_end, DrainEnd::Owed { .. }) || !self.is_used_up() {
+            return None;
+        }
+        self.drain_end = DrainEnd::Sent;
+        self.answer_echo();
+        Some(
+            self.initial?
+                .wrapping_add(self.begun)
+                .wrapping_sub(self.refused),
+        )
+    }
+
+    fn answer_echo(&mut self) {
         if let Some(grant) = &mut self.grant {
             grant.echo = false;
         }
-        let Some(count) = flow.delivery_count else {
-            return Vec::new();
-        };
+    }
 
-        let mut changes = Vec::new();
-        let seen = self.seen(count, is_refusing);
-        if seen != count {
-            changes.push((Flow::DELIVERY_COUNT, uint(seen)));
+    fn unseen(&self) -> u32 {
+        match self.drain_end {
+            DrainEnd::Owed { unseen } => unseen,
+            DrainEnd::BySender | DrainEnd::Sent => 0,
         }
-        if let Some(credit) = self.credit_unknown_to_sender(flow, seen) {
-            changes.push((Flow::LINK_CREDIT, uint(credit)));
-            // Libraries take this flag for the end of the drain, which only follows the renewed credit.
-            changes.extend(flow.drain.then(|| (Flow::DRAIN, boolean(false))));
-        }
-
-        changes
     }
 
     /// Translates the sender's delivery-count for the receiver, by leaving out refused deliveries.
@@ -165,6 +227,10 @@ impl LinkCredit {
         if self.properties.as_deref() != properties {
             self.properties = properties.map(Into::into);
         }
+
+        // The receiver has not waited for the end of its drain, so only the sender ever counts that returned credit.
+        self.refused = self.refused.wrapping_add(self.unseen());
+        self.drain_end = DrainEnd::BySender;
 
         let grant = Grant::of(flow);
         let before = self.allowed();
@@ -237,6 +303,7 @@ impl LinkCredit {
     /// Takes back the rest of the credit and asks for an answer, in the name of the receiver (AMQP 1.0 §2.6.10).
     pub(super) fn revoke(&mut self) {
         let received = self.begun.wrapping_sub(self.refused);
+        self.drain_end = DrainEnd::BySender;
         self.grant = Some(Grant {
             delivery_count: self.initial.map(|initial| initial.wrapping_add(received)),
             link_credit: 0,

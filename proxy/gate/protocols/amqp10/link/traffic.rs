@@ -178,19 +178,34 @@ impl Link {
         self.current = None;
     }
 
-    /// Records the link fields of a flow. Returns those that change on the way to the other side.
+    /// Records the link fields of a flow. Returns those that change on the way to the other side, or none if it must
+    /// see none of them.
     pub(in super::super) fn flow(
         &mut self,
         from: Side,
         flow: &Flow,
         properties: Option<&[u8]>,
-    ) -> Vec<(usize, Scalar)> {
+    ) -> Option<Vec<(usize, Scalar)>> {
         if from != self.sender {
-            return self.credit.grant(flow, properties);
+            return Some(self.credit.grant(flow, properties));
         }
         let current = self.current();
         let is_refusing = current.is_some_and(|it| it.is_refused() && it.received_id().is_none());
-        self.credit.report(flow, is_refusing)
+        self.credit.report(flow, properties.is_some(), is_refusing)
+    }
+
+    /// The link fields of a flow that ends the receiver's drain in the name of the sender, if that is due.
+    pub(in super::super) fn end_drain(&mut self) -> Option<Flow> {
+        let handle = self
+            .handle(self.sender)
+            .filter(|_| self.current.is_none() && self.carries(self.sender))?;
+        Some(Flow {
+            handle: Some(handle),
+            delivery_count: Some(self.credit.take_drain_end()?),
+            link_credit: Some(0),
+            drain: true,
+            ..Flow::default()
+        })
     }
 
     /// The link fields of a flow that renews the sender's credit, in the name of the receiver.

@@ -60,21 +60,25 @@ impl Session {
 
         if let Some(handle) = flow.handle {
             let properties = flow_properties(body);
-            match self.key(from, handle) {
+            let of_link = match self.key(from, handle) {
                 Some(key) if !hides_link && self.links[key].drops_for().is_none() => {
-                    changes.extend(self.links[key].flow(from, &flow, properties));
+                    let of_link = self.links[key].flow(from, &flow, properties);
                     if from == Side::Client {
                         self.send_credit_if_due(key, cx);
                     }
+                    of_link
                 }
-                None if !self.retired.of(from).contains_key(&handle) => {}
-                // The fields of the session are valid. The other side no longer knows the link.
-                _ => {
-                    let of_link =
-                        (Flow::HANDLE..=Flow::DRAIN).chain(properties.map(|_| FLOW_PROPERTIES));
-                    changes.extend(of_link.map(|field| (field, null())));
-                }
-            }
+                None if !self.retired.of(from).contains_key(&handle) => Some(Vec::new()),
+                // The other side no longer knows the link.
+                _ => None,
+            };
+
+            // Without its link, the fields of the session are still valid.
+            changes.extend(of_link.unwrap_or_else(|| {
+                let fields =
+                    (Flow::HANDLE..=Flow::DRAIN).chain(properties.map(|_| FLOW_PROPERTIES));
+                fields.map(|field| (field, null())).collect()
+            }));
         }
 
         let values = changes.iter().map(|(at, value)| (*at, Some(&**value)));

@@ -124,6 +124,11 @@ impl Session {
         // The receiver never sees dropped frames, so it would not renew the window that they have used up.
         if self.deliveries.of(from).window.behind() != 0 {
             self.keep_window_open(from, cx);
+            if self.links.find(key).is_some()
+                && let Some(end) = self.links[key].end_drain()
+            {
+                self.send_flow(from.other(), end, None, cx);
+            }
         }
         next
     }

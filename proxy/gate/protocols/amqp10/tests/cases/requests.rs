@@ -39,30 +39,64 @@ fn link_flows(raw: &mut Raw, side: Side) -> Vec<Flow> {
     flows.filter(|flow| flow.handle.is_some()).collect()
 }
 
+/// The client drains this much credit. The broker has used one for a refused message, and returned the rest.
+fn ended_early(link_credit: u32) -> Raw {
+    let mut raw = Raw::start(Start::USUAL);
+    raw.passes(Side::Client, &flow(CLIENT, draining(asks(0, link_credit))));
+    raw.is_kept(Side::Broker, &delivery(0, 101));
+    let renewal = draining(asks(1, link_credit));
+    assert_eq!(link_flows(&mut raw, Side::Broker), [renewal]);
+
+    raw.sends(Side::Broker, &ends(link_credit, 1));
+    assert_eq!(link_flows(&mut raw, Side::Client), []);
+    raw
+}
+
+/// The end of a drain at this delivery-count, after this many transfers.
+fn end_at(delivery_count: u32, transfers: u32) -> Flow {
+    draining(credit(
+        IN_AT_BROKER,
+        delivery_count,
+        0,
+        window(0, 100, transfers),
+    ))
+}
+
+fn ends(delivery_count: u32, transfers: u32) -> Vec<u8> {
+    flow(BROKER, end_at(delivery_count, transfers))
+}
+
+/// RabbitMQ ends the drain again after that message, and Artemis does not.
 #[test]
 fn a_drain_ends_once_and_after_the_message_behind_a_refused_one() {
-    let mut raw = Raw::start(Start::USUAL);
-    raw.passes(Side::Client, &flow(CLIENT, draining(asks(0, 1))));
-    raw.is_kept(Side::Broker, &delivery(0, 101));
-    assert_eq!(link_flows(&mut raw, Side::Broker), [draining(asks(1, 1))]);
+    for link_credit in [1, 5] {
+        let mut raw = ended_early(link_credit);
+        raw.sends(Side::Broker, &delivery(1, 20));
+        let received = raw.received(Side::Client);
+        let [transfer, end] = units(&received)[..] else {
+            panic!("no transfer and one flow");
+        };
+        assert!(frame(transfer).transfer().is_ok());
+        assert_eq!(frame(end).flow(), Ok(end_at(link_credit, 1)));
 
-    let early_end = Flow {
-        available: Some(1),
-        ..draining(reports(1, 0))
-    };
-    raw.sends(Side::Broker, &flow(BROKER, early_end));
-    let goes_on = Flow {
-        available: Some(1),
-        ..reports(0, 1)
-    };
-    assert_eq!(link_flows(&mut raw, Side::Client), [goes_on]);
+        raw.sends(Side::Broker, &ends(link_credit + 1, 2));
+        assert_eq!(link_flows(&mut raw, Side::Client), []);
+    }
+}
 
-    raw.sends(Side::Broker, &delivery(1, 20));
-    raw.sends(Side::Broker, &flow(BROKER, draining(reports(2, 0))));
-    assert_eq!(
-        link_flows(&mut raw, Side::Client),
-        [draining(reports(1, 0))]
-    );
+#[test]
+fn a_drain_without_a_further_message_ends_with_all_its_credit() {
+    let mut raw = ended_early(5);
+    raw.sends(Side::Broker, &ends(6, 1));
+    assert_eq!(link_flows(&mut raw, Side::Client), [end_at(5, 0)]);
+}
+
+#[test]
+fn a_receiver_that_gives_its_drain_up_gets_all_its_new_credit() {
+    let mut raw = ended_early(5);
+    raw.sends(Side::Client, &flow(CLIENT, asks(0, 3)));
+    let all = credit(IN, 5, 3, window(1, 100, 0));
+    assert_eq!(link_flows(&mut raw, Side::Broker), [all]);
 }
 
 #[test]
