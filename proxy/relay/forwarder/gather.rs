@@ -1,12 +1,12 @@
 //! Lets the rest of a frame gather in its socket, because a wake-up costs more than moving a segment.
 //!
 //! The socket gets a *mark*: it wakes the task only once it has that many bytes. No peer can use a part of a frame, and
-//! nothing can overtake it, so this delays no message.
+//! nothing can overtake it, so a sender that keeps sending is not delayed.
 //!
 //! But Linux acknowledges a single segment only when it is read, or after 40 ms, and some devices await each
 //! acknowledgement. So a wait is short, and it is a *miss* if it ends while the sender is silent or has sent little. A
 //! distant sender misses too while its window grows, but sends twice as much each time. Any other sender that misses
-//! twice in a row is read at once for a while.
+//! twice within a MiB is read at once for the next one.
 
 use std::time::Duration;
 
@@ -24,8 +24,10 @@ struct Waits {
     current: Option<Wait>,
     /// No wait begins before this position.
     resumes_at: u64,
-    /// The bytes that the last wait has gathered, if it was a miss.
+    /// The bytes that the last miss has gathered.
     missed: u64,
+    /// That miss is forgotten at this position.
+    forgets_at: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -102,12 +104,6 @@ impl Waits {
 
     /// Ends the current wait before its time, and begins the next one if there is a mark for it.
     fn begin(&mut self, position: u64, mark: Option<usize>, now: Instant) {
-        if self
-            .current
-            .is_some_and(|wait| position >= wait.began_at + LITTLE)
-        {
-            self.missed = 0;
-        }
         self.current = mark
             .filter(|_| position >= self.resumes_at)
             .map(|mark| Wait {
@@ -119,16 +115,16 @@ impl Waits {
 
     /// Learns from a wait that has lasted its whole time.
     fn judge(&mut self, gathered: u64, silence: Duration) {
-        if gathered == 0 {
-            // No segment has waited for its acknowledgement.
+        // If nothing has arrived, no segment has waited for its acknowledgement.
+        if gathered == 0 || gathered >= LITTLE && silence < MAX_WAIT / 2 {
             return;
         }
 
-        let is_miss = gathered < LITTLE || silence >= SILENCE;
-        if is_miss && gathered <= self.missed * 3 / 2 {
+        if self.resumes_at < self.forgets_at && gathered <= self.missed * 3 / 2 {
             self.resumes_at += PAUSE;
         }
-        self.missed = if is_miss { gathered } else { 0 };
+        self.missed = gathered;
+        self.forgets_at = self.resumes_at + PAUSE;
     }
 }
 
@@ -142,7 +138,5 @@ pub(super) const FLOOD_MARK: usize = 1 << 20;
 const MAX_WAIT: Duration = Duration::from_millis(20);
 /// Less than four segments.
 const LITTLE: u64 = 5_000;
-/// A link of 3 Mbit/s has shorter gaps between its segments.
-const SILENCE: Duration = Duration::from_millis(5);
 /// The bytes that are read at once after two misses.
 const PAUSE: u64 = 1 << 20;

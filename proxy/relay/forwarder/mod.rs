@@ -471,9 +471,8 @@ impl<S: Socket> Forwarder<S> {
     ) -> Option<Instant> {
         let coming = match self.awaits {
             _ if !may_wait => Coming::Unknown,
-            // At the end of a time slice, a socket is pending although it has input.
-            Awaited::Input if has_budget_remaining() => self.coming(sender, gate),
-            Awaited::Input | Awaited::Sink => Coming::Irrelevant,
+            Awaited::Input => self.coming(sender, gate),
+            Awaited::Sink => Coming::Irrelevant,
             Awaited::Gate | Awaited::Rate | Awaited::RateAndMemory => Coming::Unknown,
         };
         self.source.gather(sender, coming, now);
@@ -490,6 +489,8 @@ impl<S: Socket> Forwarder<S> {
         }
 
         match self.core.run() {
+            // At the end of a time slice, a socket is pending although it has input.
+            _ if !has_budget_remaining() => Coming::Irrelevant,
             // A broker is near, and a delivery should begin its slower way at once.
             _ if from == Side::Broker || self.source.has_input() => Coming::Unknown,
             Run::Forward(left) | Run::Withhold(left) => self.source.coming(sender, left),

@@ -82,7 +82,7 @@ async fn a_sender_that_has_stopped_costs_one_wait() {
 
 #[tokio::test(start_paused = true)]
 async fn a_device_that_awaits_each_acknowledgement_is_read_at_once_after_two_waits() {
-    for (bytes, silence) in [(512, 19), (512, 1), (4_000, 2), (7_300, 14), (30_000, 5)] {
+    for (bytes, silence) in [(512, 19), (512, 1), (4_000, 2), (7_300, 14), (30_000, 10)] {
         let mut upload = Upload::new();
         let mut waits = 0;
         while upload.position < 1 << 20 {
@@ -94,13 +94,26 @@ async fn a_device_that_awaits_each_acknowledgement_is_read_at_once_after_two_wai
 
 #[tokio::test(start_paused = true)]
 async fn a_steady_link_and_a_growing_window_keep_gathering() {
-    let steady = [(7_500, 4); 4];
-    let growing = [(3_000, 18), (14_000, 15), (28_000, 9), (30_000, 0)];
-    let with_losses = [(1_400, 19), (12_000, 1), (1_400, 19), (12_000, 1)];
-    for waits in [steady, growing, with_losses] {
+    let steady = [(7_500, 9); 4];
+    let growing = [(3_000, 18), (14_000, 15), (28_000, 10), (30_000, 0)];
+    for waits in [steady, growing] {
         let mut upload = Upload::new();
         for (bytes, silence) in waits {
             assert!(upload.waits_for(bytes, silence).await, "{waits:?}");
         }
+    }
+}
+
+/// Nagle's algorithm holds the last segment of some messages back.
+#[tokio::test(start_paused = true)]
+async fn two_misses_count_across_good_waits_but_not_across_a_mebibyte() {
+    for (good_waits, keeps_gathering) in [(5, false), (40, true)] {
+        let mut upload = Upload::new();
+        upload.waits_for(10_000, 15).await;
+        for _ in 0..good_waits {
+            assert!(upload.waits_for(30_000, 0).await);
+        }
+        upload.waits_for(10_000, 15).await;
+        assert_eq!(upload.waits_for(30_000, 0).await, keeps_gathering);
     }
 }
