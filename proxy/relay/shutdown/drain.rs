@@ -62,8 +62,8 @@ pub(super) struct Situation {
     pub(super) is_uploading: bool,
     /// Whether the client has sent a message during its last jobs.
     pub(super) sends_results: bool,
-    /// Since when it has had no job; at the earliest the start of the drain.
-    pub(super) idle_since: Option<Instant>,
+    /// Until when the next job of a backlog may be on its way.
+    pub(super) next_job_by: Option<Instant>,
 }
 
 /// What the shutdown has to do.
@@ -121,13 +121,13 @@ impl Situation {
         self.jobs == DrainJobs::Return && self.consumers.is_worker
     }
 
-    /// Until when the next job of a backlog may be on its way, if that backlog would be deleted with the connection.
+    /// Until when to wait for the next job of a backlog that would be deleted with the connection.
     ///
     /// A consumer whose jobs come less often has no backlog. If it stayed, it would hold up the restart, and be cut
     /// within a job at the timeout.
-    fn next_job_by(&self) -> Option<Instant> {
+    fn backlog_wait(&self) -> Option<Instant> {
         let is_temporary = self.consumers.has_had_jobs && !self.consumers.is_worker;
-        let time = (self.idle_since? + NEXT_JOB_WAIT).min(self.last_end);
+        let time = self.next_job_by?.min(self.last_end);
         (is_temporary && self.now < time).then_some(time)
     }
 
@@ -160,7 +160,7 @@ impl Situation {
             }
         } else if self.consumers.has_open_jobs && now < last_end + overtime {
             return (Drain::AwaitsJobs, WaitUntil(last_end + overtime));
-        } else if let Some(time) = self.next_job_by() {
+        } else if let Some(time) = self.backlog_wait() {
             return (Drain::Idle, WaitUntil(time));
         }
 
@@ -219,8 +219,6 @@ const MAX_STOP: Duration = Duration::from_secs(2);
 const SILENT_STOP: Duration = Duration::from_millis(300);
 /// A backlog that has not grown for this long has arrived.
 const BACKLOG_WAIT: Duration = Duration::from_millis(300);
-/// A broker with a backlog answers an acknowledgement with the next job within this time.
-const NEXT_JOB_WAIT: Duration = Duration::from_millis(60);
 const RESULT_WAIT: Duration = Duration::from_millis(500);
 /// For Nagle's algorithm, a channel, its confirms and a queue.
 const RESULT_ROUND_TRIPS: u32 = 5;
@@ -324,7 +322,7 @@ mod tests {
                 },
                 is_uploading: facts.contains("upload"),
                 sends_results: facts.contains("publisher"),
-                idle_since: facts.contains("idle").then(|| at(0)),
+                next_job_by: facts.contains("idle").then(|| at(60)),
             };
             let mut drain = before;
             let step = drain.next(&situation, || facts.contains("backlog"));

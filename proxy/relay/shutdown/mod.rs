@@ -4,6 +4,7 @@
 //! their facts, and turns their decisions into commands for the gate, timers, and [`ClosingEvent`]s.
 
 mod drain;
+mod pauses;
 
 use std::task::Context;
 use std::time::Duration;
@@ -13,6 +14,7 @@ use gate::internal::ShutdownCommand;
 use tokio::time::Instant;
 
 use self::drain::{Drain, DrainStep, Situation, result_wait};
+use self::pauses::Pauses;
 use super::closing::ClosingEvent;
 use super::parts::ConnectionParts;
 use super::timers::Deadline;
@@ -21,8 +23,7 @@ use crate::transport::Socket;
 
 pub(super) struct Shutdown {
     drain: Drain,
-    /// See [`Situation::idle_since`].
-    idle_since: Option<Instant>,
+    pauses: Pauses,
     barrier: BarrierMember,
     enrolment: Enrolment,
 }
@@ -31,7 +32,7 @@ impl Shutdown {
     pub(super) fn new(lifecycle: &Lifecycle, connection: u64) -> Self {
         Self {
             drain: Drain::Idle,
-            idle_since: None,
+            pauses: Pauses::default(),
             barrier: lifecycle.job_barrier().join(),
             enrolment: lifecycle.enrol(connection),
         }
@@ -85,6 +86,7 @@ impl Shutdown {
             }
             DrainStep::AwaitResult { latest, scope } => {
                 parts.gate.shut_down(ShutdownCommand::SkipJobs(scope));
+                self.pauses.forget();
 
                 let client = parts.directions.socket(Side::Client);
                 let round_trip = client.map_or(Duration::ZERO, |socket| socket.status().round_trip);
@@ -104,7 +106,7 @@ impl Shutdown {
 
     fn next_step<S: Socket>(&mut self, parts: &mut ConnectionParts<'_, S>) -> Option<DrainStep> {
         let (consumers, now) = (parts.gate.consumer_status(), Instant::now());
-        self.idle_since = (!consumers.has_open_jobs).then(|| self.idle_since.unwrap_or(now));
+        self.pauses.record(consumers.has_open_jobs, now);
         if self.drain == Drain::Idle {
             return None;
         }
@@ -121,7 +123,7 @@ impl Shutdown {
             consumers,
             is_uploading: !from_client.is_quiet() || consumers.is_within_message,
             sends_results,
-            idle_since: self.idle_since,
+            next_job_by: self.pauses.next_job_by(),
         };
         self.drain.next(&situation, || from_client.has_backlog())
     }

@@ -24,7 +24,7 @@ async fn a_busy_consumer_works_until_the_timeout_and_finishes_its_last_job() {
 async fn short_jobs_of_a_temporary_queue_continue_until_the_timeout() {
     let drain = Duration::from_secs(6);
     for bits in [EXCLUSIVE, AUTO_DELETE] {
-        for pause in (1..6).map(|ticks| ticks * TICK) {
+        for pause in [1, 2, 5, 12].map(|ticks| ticks * TICK) {
             let shared = Setting::default().shared();
             let mut line = consumer(&shared, bits).await;
             line.play(&[(From::Client, ack(1, false))]).await;
@@ -34,12 +34,13 @@ async fn short_jobs_of_a_temporary_queue_continue_until_the_timeout() {
             let began = Instant::now();
             for tag in 2.. {
                 line.client.heard.clear();
-                line.run(pause).await;
+                // A busy machine lengthens most pauses.
+                line.run(if tag % 3 == 0 { TICK } else { pause }).await;
                 line.play(&[(From::Broker, deliver(tag))]).await;
                 if !line.client.has_heard(&deliver(tag)) {
                     break;
                 }
-                line.play(&[(From::Client, ack(tag, false))]).await;
+                line.client.send(&ack(tag, false));
             }
             assert!(began.elapsed() >= drain, "{pause:?}: {:?}", began.elapsed());
         }
@@ -49,7 +50,7 @@ async fn short_jobs_of_a_temporary_queue_continue_until_the_timeout() {
 /// It has no backlog to save, and would hold up the restart.
 #[tokio::test(start_paused = true)]
 async fn a_consumer_with_pauses_between_its_jobs_ends_soon_and_between_two_jobs() {
-    for (job, pause) in [(10, 120), (10, 190), (100, 200)] {
+    for (job, pause) in [(0, 15), (0, 35), (10, 120), (10, 190), (100, 200)] {
         let [job, pause] = [job, pause].map(Duration::from_millis);
         let shared = Setting::default().shared();
         let mut line = consumer(&shared, EXCLUSIVE).await;
