@@ -236,14 +236,13 @@ fn the_commands_know_denied_clients() {
             String::from_utf8(output.stdout).unwrap(),
         )
     };
-    // A loop of logins shows its name without any message.
-    for _ in 0..2 {
-        conversation.client(Version::V5, "idle");
-        let open = "sizegate_connections_active";
-        conversation.sidecar.metric_becomes(open, &[], 0.0);
-    }
-    let _idle = conversation.client(Version::V5, "idle");
-    let _silent = conversation.client(Version::V5, "silent");
+    let (mut idle, mut its_broker) = conversation.client(Version::V5, "idle");
+    pass(
+        &mut idle,
+        &mut its_broker,
+        &message("mqtt", 0, 100),
+        "its only message",
+    );
     let (mut client, mut broker) = conversation.greeted("mqtt");
     let ping = PINGREQ;
     client.send([&messages("mqtt", 0..2), &ping[..]].concat());
@@ -261,7 +260,7 @@ fn the_commands_know_denied_clients() {
     };
     assert_eq!(code, Some(2), "{plan}");
     assert!(has_line(&plan, &["idle", "127.0.0.1", "--deny"]), "{plan}");
-    assert!(plan.contains("their names are unknown"), "{plan}");
+    assert!(plan.contains("not known by name"), "{plan}");
     assert!(has_line(&plan, &["user:u", "new: no limit"]), "{plan}");
     assert!(
         plan.contains("NOTHING SEEN\nRULE\n--deny client:typo"),

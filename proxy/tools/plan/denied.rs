@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::change::Change;
 use crate::names::ClientKey;
 use crate::tools::shared::observed::Observed;
-use crate::traffic::{MOST_CLIENTS, Peaks, Returning};
+use crate::traffic::{MOST_CLIENTS, Peaks};
 
 /// A client that may log in today, and would be denied.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -29,10 +29,7 @@ pub(super) fn clients<'a>(change: &Change, observed: &'a Observed) -> BTreeSet<D
         let syntax = noted.map(|sighting| sighting.note.syntax);
         (&row.sums.client, row.sums.peer, syntax)
     });
-    // A client in a loop of logins may never send a message.
-    let notes = observed
-        .notes()
-        .chain(returning(observed).map(|it| &it.note));
+    let notes = observed.notes();
     let notes = notes.map(|note| (&note.client, note.peer, Some(note.syntax)));
 
     let denied = rows.chain(notes).filter_map(|(names, peer, syntax)| {
@@ -65,36 +62,15 @@ pub(super) fn new_rules(change: &Change) -> BTreeSet<&str> {
 
 /// Why further clients may be denied.
 pub(super) fn doubt(change: &Change, observed: &Observed) -> Option<&'static str> {
-    if new_rules(change).is_empty() {
-        return None;
-    }
-    if observed.clients.len() >= MOST_CLIENTS {
-        return Some(
-            "The table of clients is full, so --deny may match clients that are not listed.",
-        );
-    }
-
-    let has_row = |it: &&Returning| {
-        observed
-            .clients
-            .iter()
-            .any(|row| row.sums.client == it.note.client)
+    let doubt = match observed.clients.len() {
+        MOST_CLIENTS.. => {
+            "The table of clients is full, so --deny may match clients that are not listed."
+        }
+        _ => {
+            "Clients that have had no message are not known by name, and --deny may match them too."
+        }
     };
-    let without_row = returning(observed)
-        .filter(|it| !has_row(it))
-        .map(|it| it.figures);
-    let listed = observed.clients.iter().filter_map(|row| row.recent.logins);
-    let named: u64 = listed.chain(without_row).map(|it| it.connections).sum();
-    (named < observed.connections).then_some(
-        "Some connected clients have had no message, so their names are unknown, and --deny may match them too.",
-    )
-}
-
-fn returning(observed: &Observed) -> impl Iterator<Item = &Returning> {
-    observed
-        .live
-        .iter()
-        .flat_map(|live| &live.returning_clients)
+    (!new_rules(change).is_empty()).then_some(doubt)
 }
 
 fn rule_for<'p>(
