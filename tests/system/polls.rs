@@ -6,7 +6,8 @@ use serde_json::json;
 
 use crate::support::{Driver, OtherBroker, RabbitMq, Release, Sidecar};
 
-fn poll_behind_refusals(broker: SocketAddr, address: &str) {
+/// The message has to arrive within this many `polls`.
+fn poll_behind_refusals(broker: SocketAddr, address: &str, polls: usize) {
     let sidecar = Sidecar::start(broker, &["--max-receive-size", "10000"]);
     let (mut sender, mut jms) = (Driver::java("qpid_jms"), Driver::java("qpid_jms"));
     sender.connect(broker);
@@ -19,8 +20,8 @@ fn poll_behind_refusals(broker: SocketAddr, address: &str) {
                 sender.ok(json!(["send", address, "<large>", 20_000]));
             }
             sender.ok(json!(["send", address, "<small>", 100]));
-            let got = consumer.ok(json!(["drain", address]));
-            assert_eq!(got, 1, "{consumer:?} behind {refused}");
+            let has_got = (0..polls).any(|_| consumer.ok(json!(["drain", address])) == 1);
+            assert!(has_got, "{consumer:?} behind {refused}");
         }
 
         sender.ok(json!(["send", address, "<large>", 20_000]));
@@ -33,11 +34,13 @@ fn poll_behind_refusals(broker: SocketAddr, address: &str) {
 fn a_drain_at_rabbitmq_survives_refusals() {
     let broker = RabbitMq::shared(Release::V4);
     broker.declare("polls");
-    poll_behind_refusals(broker.address, "/queues/polls");
+    poll_behind_refusals(broker.address, "/queues/polls", 1);
 }
 
+/// Artemis works a drain off later. If a renewal overtakes that, it returns the new credit without looking for a message.
+/// That can happen once for each refusal.
 #[test]
 fn a_drain_at_artemis_survives_refusals() {
     let artemis = OtherBroker::artemis("");
-    poll_behind_refusals(artemis.address, "polls");
+    poll_behind_refusals(artemis.address, "polls", 4);
 }
