@@ -85,6 +85,9 @@ pub(crate) struct ProblemReport {
     /// The client id of the latest client, if that has claimed a user too and the broker has not accepted it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) claimed_client: Option<String>,
+    /// Up to [`MAX_OF_KIND`] such ids of the clients before it, so that a filter finds them too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) earlier_clients: Vec<String>,
     /// The IP address of the latest client.
     pub(crate) peer: Option<IpAddr>,
     /// The IP addresses that share a client id.
@@ -114,6 +117,7 @@ impl ProblemReport {
             vhost: None,
             claimed_name: None,
             claimed_client: None,
+            earlier_clients: Vec::new(),
             peer: None,
             peers: Vec::new(),
             text: bounded(text).into_owned(),
@@ -201,16 +205,15 @@ impl ProblemList {
         Some(known.map_or(1, |known| known.report.count))
     }
 
-    /// Records a login that the broker has refused. Its text has the claimed names, so that each view shows them.
+    /// Records a login that the broker has refused. Its text has the claimed name, so that each view shows that. It has
+    /// no client id, because a fleet with an old password would push all other problems out.
     /// Returns whether a warning is due.
     pub(crate) fn add_refused_login(&self, fields: &ConnectionFields<'_>, why: &str) -> bool {
         let [.., claimed] = names(fields);
         let claimed_name = claimed.filter(|name| !name.is_empty()).map(String::from);
-        let text = match (&claimed_name, claimed_client(fields)) {
-            (Some(name), Some(id)) => format!("as {name}, client id {id}: {why}"),
-            (Some(name), None) => format!("as {name}: {why}"),
-            (None, Some(id)) => format!("as {id}: {why}"),
-            (None, None) => format!("without a name: {why}"),
+        let text = match &claimed_name {
+            Some(name) => format!("as {name}: {why}"),
+            None => format!("without a name: {why}"),
         };
 
         let problem = ProblemReport {
@@ -315,6 +318,13 @@ impl ProblemList {
         if let Some(at) = list.iter().position(|known| known.report.is_like(&report)) {
             let earlier = list.remove(at);
             report.count += earlier.report.count;
+            let ids = earlier
+                .report
+                .claimed_client
+                .into_iter()
+                .chain(earlier.report.earlier_clients);
+            let others = ids.filter(|id| Some(id) != report.claimed_client.as_ref());
+            report.earlier_clients = others.take(MAX_OF_KIND).collect();
             logged_at = earlier.logged_at;
             backlogs = earlier.backlogs;
         } else if list.iter().filter(|known| is_of_kind(known)).count() >= MAX_OF_KIND

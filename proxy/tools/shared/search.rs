@@ -429,6 +429,7 @@ fn of_problem(problem: &ProblemReport) -> Terms {
         .chain(terms("client", name))
         .chain(terms("client", &problem.client_id))
         .chain(terms("client", &problem.claimed_client))
+        .chain(terms("client", &problem.earlier_clients))
         .chain(terms("vhost", &problem.vhost))
         .chain(terms("peer", problem.peer))
         .chain(terms("peer", &problem.peers))

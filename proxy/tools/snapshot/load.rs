@@ -296,6 +296,7 @@ impl Loader<'_> {
             vhost: problem.vhost.as_deref().map(text),
             claimed_name: problem.claimed_name.as_deref().map(text),
             claimed_client: problem.claimed_client.as_deref().map(text),
+            earlier_clients: Vec::new(),
             peer: problem.peer,
             peers: problem.peers.iter().copied().take(MAX_SHARERS).collect(),
             text: text(&problem.text),

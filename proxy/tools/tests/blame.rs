@@ -308,20 +308,20 @@ async fn a_block_is_in_the_first_line_until_its_last_connection_is_free() {
 #[test]
 fn a_filter_finds_a_refused_login_by_its_claimed_client_id() {
     let site = TestSite::new("");
-    for id in ["pump-7", "pump-8"] {
-        let mut fields = fields_of("fleet");
+    let refuse = |user, id: &str| {
+        let mut fields = fields_of(user);
         fields.identity.client = Some(id);
         fields.is_accepted = false;
         let problems = site.node.0.services.traffic().problems();
-        assert!(problems.add_refused_login(&fields, "no"), "{id} is logged");
-    }
+        problems.add_refused_login(&fields, "no");
+    };
+    refuse("alice", "laptop");
+    (0..40).for_each(|number| refuse("fleet", &format!("pump-{number}")));
 
-    for filter in ["pump-7", "client:pump-7", "user:fleet,client:*7"] {
-        both_print(
-            &site,
-            filter,
-            &["as fleet, client id pump-7: no", "!pump-8"],
-        );
+    let counts = site.report().problems.into_iter().map(|it| it.count);
+    assert_eq!(counts.sum::<u64>(), 41, "a fleet pushes no problem out");
+    for filter in ["pump-39", "client:pump-37", "user:fleet,client:*37"] {
+        both_print(&site, filter, &["as fleet: no", "!as alice"]);
     }
 }
 

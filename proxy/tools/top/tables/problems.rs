@@ -83,7 +83,16 @@ pub(crate) fn problems<'a>(scope: &Scope<'a>) -> Listing<'a> {
 
     let rows = kept.map(|problem| {
         let peer = problem.peer.map(|peer| peer.to_string());
-        let client = Vec::from_iter(problem.client.iter().cloned().chain(peer));
+        let several = if problem.earlier_clients.is_empty() {
+            ""
+        } else {
+            SEVERAL
+        };
+        let claimed = problem
+            .claimed_client
+            .as_ref()
+            .map(|id| format!("{id}{several}"));
+        let client = Vec::from_iter(problem.client.iter().cloned().chain(claimed).chain(peer));
         let cells = [
             (CLIENT, client.join(" ")),
             (PROBLEM, problem.kind.clone()),
