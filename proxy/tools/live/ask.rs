@@ -132,7 +132,8 @@ fn wanted_address(typed: &str) -> Result<SocketAddr, String> {
     Ok(listen?.address)
 }
 
-/// The first listeners of the sizegates that an address can mean, or else that address. An exact match wins.
+/// The first listeners of the sizegates that an address can mean, or else that address. An exact match wins, and then a
+/// first listener.
 pub(super) fn candidates(
     wanted: SocketAddr,
     running: &[String],
@@ -144,18 +145,21 @@ pub(super) fn candidates(
         return vec![exact];
     }
 
+    let is_meant = |listen: &String| listen.parse().is_ok_and(|own| can_mean(wanted, own));
     let mut found = Vec::new();
     for first in running {
         let listeners = listeners_of(first);
         if listeners.contains(&exact) {
             return vec![first.clone()];
         }
-        let is_meant = |listen: &String| listen.parse().is_ok_and(|own| can_mean(wanted, own));
         if is_meant(first) || listeners.iter().any(is_meant) {
             found.push(first.clone());
         }
     }
 
+    if found.iter().any(is_meant) {
+        found.retain(is_meant);
+    }
     if found.is_empty() { vec![exact] } else { found }
 }
 

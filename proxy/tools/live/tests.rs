@@ -59,7 +59,7 @@ async fn only_a_caller_that_shows_the_suggestion_gets_it() {
 }
 
 #[test]
-fn an_exact_listener_wins_and_a_shared_port_means_both_sizegates() {
+fn an_exact_listener_wins_and_then_a_first_listener() {
     let [one, other, silent] = ["127.0.0.1:1883", "127.0.0.1:8883", "127.0.0.1:5672"];
     let listeners_of = |first: &str| match first {
         "127.0.0.1:5672" => Vec::new(),
@@ -69,7 +69,7 @@ fn an_exact_listener_wins_and_a_shared_port_means_both_sizegates() {
     for (wanted, expected) in [
         ("127.0.0.2:1883", &[other][..]),
         ("127.0.0.1:1883", &[one]),
-        ("0.0.0.0:1883", &[one, other]),
+        ("0.0.0.0:1883", &[one]),
         ("0.0.0.0:5672", &[silent]),
         ("127.0.0.1:1", &["127.0.0.1:1"]),
     ] {
