@@ -149,12 +149,16 @@ impl Rate {
 
 impl Drop for Rate {
     /// The allowance refills while a loop's logins are held. Using both would let it send at twice its rate.
-    /// What the connection has earned in its own time does not count, so a client that keeps the rate adds nothing.
+    /// A lasting connection is no burst, and adds only what it has taken beyond the rate.
     fn drop(&mut self) {
         if let Some(LoopVisit { since, taken }) = self.in_loop {
             let now = self.usage.now();
-            let time = self.bucket.time(taken).saturating_sub(now - since);
+            let earned = Some(now - since).filter(|lasted| *lasted > LONGEST_BURST);
+            let time = self.bucket.time(taken).saturating_sub(earned.unwrap_or(0));
             self.usage.debts.add_to_loop(self.keys, time, now);
         }
     }
 }
+
+/// Ten seconds. A connection that lasts longer counts as a connected client.
+const LONGEST_BURST: Nanos = 10_000_000_000;

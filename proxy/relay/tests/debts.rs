@@ -114,6 +114,27 @@ async fn a_loop_of_bursts_gains_nothing_by_new_ids() {
     }
 }
 
+/// Its address pays its debt off while it stays, so that time must not count twice.
+#[tokio::test(start_paused = true)]
+async fn a_loop_gains_little_by_staying_a_moment() {
+    let mut shared = with_rate(QuotaKind::Messages, 10, SECOND, Mode::Enforce);
+    Arc::get_mut(&mut shared).unwrap().flags.connect_timeout = 600 * SECOND;
+    let (start, mut bursts) = (Instant::now(), 0);
+    while start.elapsed() < 300 * SECOND {
+        let (mut bench, mut broker) = log_in_as(&shared, &format!("id-{bursts}")).await;
+        bench.client.write_all(&SMALL.repeat(100)).await.unwrap();
+        sleep(4 * SECOND).await;
+        drop(bench.client);
+        rest(&mut broker).await;
+        drop(broker);
+        bench.relay.await.unwrap();
+        bursts += 1;
+    }
+
+    // The rate allows 30, and a minute of debt six more. The loop shows only after its first bursts.
+    assert!((30..=42).contains(&bursts), "{bursts}");
+}
+
 /// A client whose broker has accepted it, and the broker's end.
 async fn log_in_as(shared: &Arc<Relay>, id: &str) -> (Bench, DuplexStream) {
     let connect = Connect::new(Version::V311, id).encode();
