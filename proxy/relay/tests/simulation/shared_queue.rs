@@ -34,8 +34,8 @@ async fn short_jobs_of_a_temporary_queue_continue_until_the_timeout() {
             let began = Instant::now();
             for tag in 2.. {
                 line.client.heard.clear();
-                // A busy machine lengthens most pauses.
-                line.run(if tag % 3 == 0 { TICK } else { pause }).await;
+                // A busy machine lengthens many pauses.
+                line.run(if tag % 2 == 0 { TICK } else { pause }).await;
                 line.play(&[(From::Broker, deliver(tag))]).await;
                 if !line.client.has_heard(&deliver(tag)) {
                     break;
