@@ -265,6 +265,8 @@ pub(super) struct Problem {
     pub(super) claimed_name: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) claimed_client: Option<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) earlier_clients: Vec<String>,
     pub(super) peer: Option<IpAddr>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) peers: Vec<IpAddr>,

@@ -19,8 +19,8 @@ use crate::telemetry::{ClientKey, ClientSums, NotedMessage, Sums};
 use crate::tools::shared::observed::{Observed, Oversized};
 use crate::tools::shared::report::{RuleReport, VolumeReport};
 use crate::traffic::{
-    ClientRow, DatedSize, EarlierStarts, Figures, Latest, MAX_SHARERS, Note, Peaks, ProblemReport,
-    RuleSizes, Sighting, SizeClass, Tally, UserSums,
+    ClientRow, DatedSize, EarlierStarts, Figures, Latest, MAX_OF_KIND, MAX_SHARERS, Note, Peaks,
+    ProblemReport, RuleSizes, Sighting, SizeClass, Tally, UserSums,
 };
 
 /// What the other snapshots and the clock add to one snapshot.
@@ -289,6 +289,7 @@ impl Loader<'_> {
     }
 
     fn problem(&self, problem: &format::Problem) -> ProblemReport {
+        let earlier_clients = problem.earlier_clients.iter().take(MAX_OF_KIND);
         ProblemReport {
             kind: text(&problem.kind),
             client: problem.client.as_deref().map(text),
@@ -296,7 +297,7 @@ impl Loader<'_> {
             vhost: problem.vhost.as_deref().map(text),
             claimed_name: problem.claimed_name.as_deref().map(text),
             claimed_client: problem.claimed_client.as_deref().map(text),
-            earlier_clients: Vec::new(),
+            earlier_clients: earlier_clients.map(|id| text(id)).collect(),
             peer: problem.peer,
             peers: problem.peers.iter().copied().take(MAX_SHARERS).collect(),
             text: text(&problem.text),

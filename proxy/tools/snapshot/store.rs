@@ -257,6 +257,7 @@ fn problem(problem: &ProblemReport) -> format::Problem {
         vhost: problem.vhost.clone(),
         claimed_name: problem.claimed_name.clone(),
         claimed_client: problem.claimed_client.clone(),
+        earlier_clients: problem.earlier_clients.clone(),
         peer: problem.peer,
         peers: problem.peers.clone(),
         text: problem.text.clone(),
