@@ -546,5 +546,5 @@ const DRAINED: Ending = Ending {
 /// The most bytes that are read and discarded from a client after its stream has ended.
 const MAX_DISCARDED: u64 = 64 << 20;
 /// The lost bytes of deliveries after which the broker is no longer read. A broker that reads usually sends fewer
-/// before it answers the close.
-pub(super) const MAX_LOST_DELIVERIES: u64 = 1 << 20;
+/// before it answers the close. Its send buffer grows while these are read, so it loses up to twice as many.
+pub(super) const MAX_LOST_DELIVERIES: u64 = 512 << 10;

@@ -66,7 +66,7 @@ async fn a_publisher_with_a_full_window_loses_half_a_second_more_than_over_one_s
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_amqp_broker_that_does_not_read_loses_a_mebibyte_more_than_over_one_socket() {
+async fn an_amqp_broker_that_does_not_read_loses_half_a_mebibyte_more_than_over_one_socket() {
     for case in amqp_cases(CLIENT_ENDS) {
         let mut losses = Vec::new();
         for way in [Way::Direct, Way::Relayed] {
@@ -80,7 +80,7 @@ async fn an_amqp_broker_that_does_not_read_loses_a_mebibyte_more_than_over_one_s
             );
         }
         assert!(
-            losses[1] <= losses[0] + (1 << 20) + BUFFERS,
+            losses[1] <= losses[0] + (512 << 10) + BUFFERS,
             "{case:?}: {losses:?}"
         );
     }
