@@ -1,6 +1,7 @@
 //! Reports the dates of certificates and revocation lists, when they are loaded and when they expire.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use certs::{CertificateValidity, Lifetime};
@@ -43,7 +44,7 @@ impl<'a> Expiries<'a> {
             let now = SystemTime::now();
             if let Ok(left) = next.not_after.duration_since(now) {
                 sleep(left.min(MAX_SLEEP)).await;
-                self.update_problems(SystemTime::now());
+                self.update_urgency(SystemTime::now());
                 continue;
             }
             for expired in self.ahead.iter().filter(|(_, it)| it.not_after < now) {
@@ -55,8 +56,15 @@ impl<'a> Expiries<'a> {
         std::future::pending().await
     }
 
-    fn update_problems(&self, now: SystemTime) {
+    /// Updates the metric and the problems that change when a certificate begins to expire soon.
+    fn update_urgency(&self, now: SystemTime) {
         let all = self.files.lifetimes(now);
+        for (role, lifetime) in most_urgent(&all, now) {
+            self.services
+                .metrics
+                .certificate_urgent_expiry(role, lifetime.not_after);
+        }
+
         for (kind, state) in [
             (ProblemKind::CertificateExpired, Expiry::Past),
             (ProblemKind::CertificateExpiresSoon, Expiry::Soon),
@@ -70,7 +78,7 @@ impl<'a> Expiries<'a> {
     /// Sets the metrics, and returns the dates of all files.
     fn update(&mut self, now: SystemTime) -> Vec<Dated> {
         let lists = self.files.revocation_lists();
-        self.update_problems(now);
+        self.update_urgency(now);
         let certificates = self.files.lifetimes(now).into_iter();
         let certificates = certificates.map(|it| (it.role.as_str(), it));
         let mut all = Vec::new();
@@ -139,6 +147,19 @@ fn soon_from(lifetime: &Lifetime) -> SystemTime {
     lifetime.not_after - LAST_DAYS.min(life.unwrap_or_default() / PARTS_OF_LIFE)
 }
 
+/// For each role, the first to expire of the certificates that expire soon, or else the next one to expire soon.
+fn most_urgent(all: &[Lifetime], now: SystemTime) -> BTreeMap<&'static str, &Lifetime> {
+    let rank = |lifetime: &Lifetime| (soon_from(lifetime).max(now), lifetime.not_after);
+    let mut by_role = BTreeMap::new();
+    for lifetime in all {
+        let urgent = by_role.entry(lifetime.role.as_str()).or_insert(lifetime);
+        if rank(lifetime) < rank(urgent) {
+            *urgent = lifetime;
+        }
+    }
+    by_role
+}
+
 fn log((role, lifetime): &Dated, now: SystemTime) {
     use CertificateValidity::{Expired, NotYetValid, Valid};
     let file = lifetime.file.display();
@@ -183,5 +204,28 @@ fn an_expiry_is_soon_in_the_last_fifth_of_a_life_and_for_at_most_seven_days() {
             expected,
             "{left} of {life}"
         );
+    }
+}
+
+#[cfg(test)]
+#[test]
+fn a_short_lived_certificate_is_the_most_urgent_only_once_it_expires_soon() {
+    use certs::CertificateRole::{ClientCa, Server};
+    let hour = |hours: u64| SystemTime::UNIX_EPOCH + Duration::from_secs(hours * 3_600);
+    let dates = [(Server, 0, 2_160), (Server, 1_990, 2_014), (ClientCa, 0, 1)];
+    let all = dates.map(|(role, start, end)| Lifetime {
+        role,
+        file: "a.crt".into(),
+        not_before: hour(start),
+        not_after: hour(end),
+    });
+    for (now, end) in [
+        (1_990, 2_160),
+        (2_009, 2_160),
+        (2_010, 2_014),
+        (2_100, 2_014),
+    ] {
+        let urgent = most_urgent(&all, hour(now))["server"];
+        assert_eq!(urgent.not_after, hour(end), "in hour {now}");
     }
 }

@@ -63,6 +63,8 @@ declare_metrics! {
     certificate_expiry: IntGaugeVec = "sizegate_certificate_expiry_timestamp_seconds" ["role"];
     /// From when a certificate of a role is close to its expiry, in seconds since 1970.
     certificate_expires_soon: IntGaugeVec = "sizegate_certificate_expires_soon_timestamp_seconds" ["role"];
+    /// When the certificate of a role that most urgently needs renewal expires, in seconds since 1970.
+    certificate_urgent_expiry: IntGaugeVec = "sizegate_certificate_urgent_expiry_timestamp_seconds" ["role"];
     /// Reloads of changed TLS files.
     certificate_reloads: IntCounterVec = "sizegate_certificate_reloads_total" ["result"];
     /// Reloads of the changed limits file.

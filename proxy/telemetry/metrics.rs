@@ -192,6 +192,12 @@ impl MetricRegistry {
         gauges.with_label_values(&[role]).set(seconds(from));
     }
 
+    /// Records when the certificate of a role that most urgently needs renewal expires.
+    pub(crate) fn certificate_urgent_expiry(&self, role: &'static str, not_after: SystemTime) {
+        let gauges = &self.families.certificate_urgent_expiry;
+        gauges.with_label_values(&[role]).set(seconds(not_after));
+    }
+
     /// Counts a successful reload of the limits file, and records its time.
     pub(crate) fn limits_reloaded(&self) {
         let reloads = &self.families.limits_reloads;

@@ -267,19 +267,45 @@ fn the_prometheus_rule_has_the_current_alerts() {
     assert!(made == stored, "run proxy/deploy/make-prometheusrule");
 }
 
-#[test]
-fn a_new_prometheus_counts_earlier_refusals_only_for_a_young_process() {
+/// The first query of a panel of the dashboard, for all instances.
+fn query_of(title: &str) -> String {
     let dashboard = fs::read_to_string(format!("{FOLDER}/dashboard.json")).unwrap();
     let dashboard: Value = serde_json::from_str(&dashboard).unwrap();
     let panels = dashboard["panels"].as_array().unwrap();
-    let panel = panels
-        .iter()
-        .find(|it| it["title"] == "Refused in the last hour")
-        .unwrap();
-    let expression = panel["targets"][0]["expr"]
-        .as_str()
-        .unwrap()
-        .replace("$instance", ".*");
+    let panel = panels.iter().find(|it| it["title"] == title).unwrap();
+    let query = panel["targets"][0]["expr"].as_str().unwrap();
+    query.replace("$instance", ".*")
+}
+
+#[test]
+fn the_dashboard_warns_only_of_a_certificate_that_expires_soon() {
+    let query = query_of("Certificate");
+    // Only a result with this label gets a warning colour.
+    let soon = "{state='soon'}";
+    let cases: [(&[i32], _, _); 4] = [
+        (&[80_000, 60_000, 80_000], "{}", 80_000),
+        (&[80_000, -86_400, 518_400], soon, 518_400),
+        // Older versions have fewer gauges.
+        (&[9_000, -8_000], soon, 9_000),
+        (&[9_000], soon, 9_000),
+    ];
+    let tests = cases.map(|(values, labels, shown)| {
+        let gauges = ["expiry", "expires_soon", "urgent_expiry"]
+            .iter()
+            .zip(values);
+        let series = Vec::from_iter(gauges.map(|(gauge, value)| {
+            let name = format!("sizegate_certificate_{gauge}_timestamp_seconds");
+            json!({"series": name, "values": value.to_string()})
+        }));
+        let checks = json!([{"expr": query, "exp_samples": [{"labels": labels, "value": shown}]}]);
+        json!({"interval": "1m", "input_series": series, "promql_expr_test": checks})
+    });
+    test_queries(&tests);
+}
+
+#[test]
+fn a_new_prometheus_counts_earlier_refusals_only_for_a_young_process() {
+    let expression = query_of("Refused in the last hour");
     let tests = [(-86_400, 0), (0, 50)].map(|(start, shown)| {
         json!({
             "interval": "1m",
@@ -290,6 +316,10 @@ fn a_new_prometheus_counts_earlier_refusals_only_for_a_young_process() {
             "promql_expr_test": [{"expr": expression, "eval_time": "5m", "exp_samples": [{"value": shown}]}],
         })
     });
+    test_queries(&tests);
+}
+
+fn test_queries(tests: &[Value]) {
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, json!({"tests": tests}).to_string()).unwrap();
     run(Command::new("promtool")

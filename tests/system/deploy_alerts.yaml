@@ -136,6 +136,35 @@ tests:
     promql_expr_test:
       - {expr: 'ALERTS{role="server"}', eval_time: 19h, exp_samples: []}
       - {expr: 'count(ALERTS{alertstate="firing", role="server"})', eval_time: 21h, exp_samples: [{labels: '{}', value: 2}]}
+  # Beside such a certificate, another has 6 of 90 days left. Neither is renewed.
+  - interval: 1m
+    input_series:
+      - {series: 'sizegate_certificate_expiry_timestamp_seconds{role="server"}', values: 86400x1260}
+      - {series: 'sizegate_certificate_expires_soon_timestamp_seconds{role="server"}', values: -86400x1260}
+      - {series: 'sizegate_certificate_urgent_expiry_timestamp_seconds{role="server"}', values: 518400x1151 86400x108}
+    alert_rule_test:
+      - {alertname: SizegateCertificateExpiresToday, eval_time: 19h, exp_alerts: []}
+      - alertname: SizegateCertificateExpires
+        eval_time: 19h
+        exp_alerts:
+          - exp_labels: {role: server, severity: warning}
+            exp_annotations:
+              summary: the certificate or revocation list for server expires soon
+              description: >-
+                It expires in 5d 5h 0m 0s and has not been renewed. Replace the file; sizegate reloads it without a restart.
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertstate="firing", role="server"})', eval_time: 20h, exp_samples: [{labels: '{}', value: 2}]}
+  # A node of an older version lacks the urgent expiry, and keeps its alerts beside a newer node.
+  - interval: 1m
+    input_series:
+      - {series: 'sizegate_certificate_expiry_timestamp_seconds{role="server", instance="old"}', values: 80000x90}
+      - {series: 'sizegate_certificate_expiry_timestamp_seconds{role="server", instance="new"}', values: 86400x90}
+      - {series: 'sizegate_certificate_expires_soon_timestamp_seconds{role="server", instance="new"}', values: 69120x90}
+      - {series: 'sizegate_certificate_urgent_expiry_timestamp_seconds{role="server", instance="new"}', values: 86400x90}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertstate="firing", role="server"})
+        eval_time: 90m
+        exp_samples: [{labels: '{instance="old"}', value: 2}]
   - interval: 1m
     input_series: [{series: 'sizegate_certificate_last_reload_successful', values: 1x5 0x85}]
     promql_expr_test:

@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
-use std::time::UNIX_EPOCH;
+use std::time::{Duration, UNIX_EPOCH};
 
 use super::{SERVER, connect, greet, start};
 use crate::generate::{Issued, Valid};
@@ -143,6 +143,51 @@ fn the_last_fifth_of_a_short_life_is_a_metric() {
 }
 
 #[test]
+fn a_fresh_certificate_of_one_day_is_less_urgent_than_an_old_one_with_six_days_left() {
+    const DAY: u64 = 86_400;
+    let now = UNIX_EPOCH.elapsed().unwrap().as_secs();
+    let certificates = Certificates::new();
+    let key = rcgen::KeyPair::generate().unwrap();
+    fs::write(certificates.file("server.key"), key.serialize_pem()).unwrap();
+    let issue = |file, start, end| {
+        let date = |seconds| rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(seconds);
+        let mut params = rcgen::CertificateParams::new(["localhost".to_owned()]).unwrap();
+        params.not_before = date(start);
+        params.not_after = date(end);
+        fs::write(
+            certificates.file(file),
+            params.self_signed(&key).unwrap().pem(),
+        )
+        .unwrap();
+    };
+    issue("server.crt", now, now + DAY);
+    issue("old.crt", now - 84 * DAY, now + 6 * DAY);
+
+    let listeners = [
+        "--listen",
+        "tls://127.0.0.1:0",
+        "--listen",
+        "tls://0.0.0.0:0",
+    ];
+    let flags = certificates.flags(&[&SERVER[..], &listeners].concat());
+    let [cert, key] =
+        ["old.crt", "server.key"].map(|file| format!(":0={}", certificates.file(file)));
+    let second = ["--tls-cert", &cert, "--tls-key", &key];
+    let sidecar = Conversation::start(&[&flags[..], &second].concat()).sidecar;
+    let expect = |gauge, seconds: u64| {
+        let name = format!("sizegate_certificate_{gauge}_timestamp_seconds");
+        sidecar.metric_becomes(&name, &[("role", "server")], seconds as f64);
+    };
+    expect("expiry", now + DAY);
+    expect("expires_soon", now - DAY);
+    expect("urgent_expiry", now + 6 * DAY);
+
+    issue("old.crt", now, now + 90 * DAY);
+    sidecar.signal("HUP");
+    expect("urgent_expiry", now + DAY);
+}
+
+#[test]
 fn a_fresh_certificate_that_ends_with_its_old_issuer_expires_soon_with_that_issuer() {
     use rcgen::{CertificateParams, DnType, Issuer, KeyPair, date_time_ymd};
     let key = KeyPair::generate().unwrap();
@@ -274,7 +319,7 @@ fn an_expired_ca_counts_if_its_file_has_no_other_chain_or_has_not_changed_since(
             .distinguished_name
             .push(DnType::CommonName, end.to_string());
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        params.not_after = date_time_ymd(1970, 1, 1) + std::time::Duration::from_secs(end);
+        params.not_after = date_time_ymd(1970, 1, 1) + Duration::from_secs(end);
         params
     };
     let key = || KeyPair::generate().unwrap();
