@@ -11,7 +11,7 @@ use gate::policy::{
 };
 use gate::protocols::mqtt::VhostSource;
 
-use super::live::ask_for_snapshot;
+use super::live::{ask_for_snapshot, wanted_address};
 use super::snapshot::{NodeLimits, Snapshots};
 use crate::cli::subcommands::RUNNING;
 use crate::cli::{self, EarlyExit, counted};
@@ -38,9 +38,7 @@ pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
         match word.to_str().filter(|_| !is_value) {
             Some("-h" | "--help" | "help") => return Ok(EXPLAIN_HELP.to_owned()),
             Some(word) if word == RUNNING.name => is_running = true,
-            Some(word) if listen.is_none() && cli::listen_address(word).is_ok() => {
-                listen = Some(word)
-            }
+            Some(word) if listen.is_none() && wanted_address(word).is_ok() => listen = Some(word),
             Some(word)
                 if word.starts_with(RUNNING.name)
                     || cli::meant(word, &[RUNNING.name]).is_some() =>
@@ -48,9 +46,6 @@ pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
                 faults.push(format!("unknown flag {word:?}: did you mean --running?"));
             }
             Some(word) if !word.starts_with('-') && word.contains(':') => selectors.push(word),
-            Some(word) if word.parse::<u16>().is_ok() => {
-                faults.push(format!("explain: if {word} is a port, write :{word}"));
-            }
             _ => flags.push(word.clone()),
         }
     }
@@ -403,4 +398,4 @@ peer:, address:, client:, user: and vhost: describe the message:
   sizegate explain --limits-file limits user:cam,address:events/yard
 
 With --running, the limits are those in force in a running sizegate. If several
-are running, add the address of a listener.";
+are running, add the address or the port of a listener.";

@@ -127,6 +127,12 @@ fn explain_running_uses_the_limits_in_force() {
         assert_eq!(running(words), explain(&flags, words));
     }
 
+    let port = sidecar.listen().port().to_string();
+    assert_eq!(
+        explain(&["--running", &port], &["user:cam"]),
+        running(&["user:cam"])
+    );
+
     std::fs::write(&file, "--limit user:cam=3000\n").unwrap();
     let before = running(&["user:cam"]);
     assert!(

@@ -58,7 +58,7 @@ fn a_guess_gets_one_line_with_the_command_signal_or_flag_that_was_meant() {
         ("explain exchange:shop", "write address:shop/KEY"),
         ("explain network:10.0.0.1", "write peer:10.0.0.1"),
         ("explain network:10.0.0.0/8", "not an IP address"),
-        ("explain --running user:a 1883", "write :1883"),
+        ("explain user:a 1883", "add --running"),
         ("--reload=5s", "--reload-interval? SIGHUP"),
         ("--list=:1", "mean --listen?"),
         ("--debug", "--debug-for"),

@@ -124,7 +124,7 @@ impl Instance {
 }
 
 /// The address that was typed after a command. A bare port means that port on any address.
-fn wanted_address(typed: &str) -> Result<SocketAddr, String> {
+pub(crate) fn wanted_address(typed: &str) -> Result<SocketAddr, String> {
     let listen = match typed.parse::<u16>() {
         Ok(port) => listen_address(&format!(":{port}")),
         Err(_) => listen_address(typed),
