@@ -6,7 +6,7 @@
 //!
 //! | problem | what keeps happening | for how long |
 //! | --- | --- | --- |
-//! | reconnect loop | one id has a brief connection every two seconds | 20 s |
+//! | reconnect loop | one id has three brief connections in five seconds | 20 s |
 //! | client id shared | the same, from addresses that take turns; or only these turns, every 15 seconds | 20 s; a minute |
 //! | login flood | one address has 20 brief connections a second | 20 s |
 //!
@@ -205,9 +205,9 @@ impl Streak {
 const MAX_BRIEF: Duration = Duration::from_secs(30);
 /// A burst, such as a shell loop or an outage that ends many new connections, is over sooner.
 const MIN_STEPS: u32 = 5;
-/// A script that publishes every few seconds is slower.
+/// Common libraries reconnect after a second. A script that publishes every two seconds misses every other step.
 const RECONNECTS: Frequency = Frequency {
-    events: 2,
+    events: 3,
     seconds: 5,
 };
 const TURNS: Frequency = Frequency {

@@ -55,7 +55,7 @@ const LOOPS: [(Script, &str); 5] = [
     ),
 ];
 
-const HARMLESS: [Script; 6] = [
+const HARMLESS: [Script; 7] = [
     // A fleet behind one address returns, and each login ends the device's old connection.
     |second| many(second * 50..(second + 1) * 50, "fleet", 20, LONG),
     // An outage ends many new connections at once.
@@ -69,7 +69,9 @@ const HARMLESS: [Script; 6] = [
             BRIEF,
         )
     },
+    // Scripts connect for each message.
     |second| each(5, second, "cron", 23),
+    |second| each(2, second, "script", 25),
     // A device gets another address each time.
     |second| each(10, second, "roamer", 100 + second / 10),
     // A shell loop publishes for ten seconds.
