@@ -122,6 +122,34 @@ async fn the_terminal_sorts_by_the_estimates_of_the_last_hour() {
     Desk::new(site.report()).expect("4", &["loop u 0 0", "last hour"]);
 }
 
+#[tokio::test(start_paused = true)]
+async fn once_names_the_busiest_of_the_145_topics_of_a_gateway() {
+    let mut site = TestSite::new("");
+    site.send("gateway", "c", "firmware", 1 << 20);
+    for number in 0..143 {
+        site.pass(["", "gateway", "c"], ToBroker, "loop", &[10; 19]);
+        site.send("gateway", "c", &format!("plant/{number}"), 50);
+        site.skip(1).await;
+    }
+
+    let report = site.report();
+    assert_eq!(report.by_address.len(), 145);
+    let lines = everything(&report, "");
+    for (measure, address) in [("messages", "loop"), ("bytes", "firmware")] {
+        let title = format!("BUSIEST ADDRESSES by estimated {measure}");
+        let at = lines
+            .iter()
+            .position(|line| line.starts_with(&title))
+            .expect(&title);
+        expect(&lines[at], &["(1-5 of 145)"]);
+        expect(&lines[at + 2], &[address]);
+    }
+    expect(
+        &everything(&report, "loop").join("\n"),
+        &["!BUSIEST ADDRESSES"],
+    );
+}
+
 #[test]
 fn a_filter_shows_the_estimate_of_its_vhost() {
     let mut site = TestSite::new("");

@@ -2,7 +2,10 @@
 
 use std::time::SystemTime;
 
-use super::columns::{AGO, MESSAGE_RATE, NODE, OVER, WATCHED, legend};
+use super::columns::{
+    ADDRESS, AGO, ESTIMATED_BYTES, ESTIMATED_MESSAGES, MESSAGE_RATE, NODE, OVER, USERS, VHOST,
+    WATCHED, legend,
+};
 use super::filter::Filter;
 use super::query::{Query, Sort};
 use super::tables::{Listing, Row, Scope, headline, limits, problems, timeline, traffic};
@@ -60,6 +63,11 @@ pub(crate) fn everything(full: &FullReport, filter: &str) -> Vec<String> {
         ]
         .concat()
     }));
+    sections.extend(
+        [Sort::Messages, Sort::Bytes]
+            .into_iter()
+            .filter_map(|sort| busiest_addresses(scope, sort)),
+    );
     sections.extend(sources(full).map(|it| it.lines(ALL)));
     let terms = legend().map(|(term, meaning)| [term, meaning.to_owned()]);
     sections
@@ -70,6 +78,20 @@ pub(crate) fn everything(full: &FullReport, filter: &str) -> Vec<String> {
         .iter()
         .map(|it| printable(it))
         .collect()
+}
+
+/// The first addresses by an estimate. Scripts read the table of all addresses, so that one keeps its order by size.
+///
+/// None without estimates, or if the table of all addresses is just as short.
+fn busiest_addresses(scope: &Scope<'_>, sort: Sort) -> Option<Vec<String>> {
+    let mut listing = traffic::addresses(scope, sort);
+    if !listing.has(ESTIMATED_MESSAGES) || listing.rows.len() <= PRINTED_BUSIEST {
+        return None;
+    }
+
+    listing.title.insert_str(0, "BUSIEST ");
+    listing.printed = vec![ESTIMATED_MESSAGES, ESTIMATED_BYTES, VHOST, ADDRESS, USERS];
+    Some(table(&listing).lines(PRINTED_BUSIEST))
 }
 
 fn table(listing: &Listing<'_>) -> TitledTable {
@@ -126,3 +148,4 @@ fn sources(full: &FullReport) -> Option<TitledTable> {
 
 const ALL: usize = usize::MAX;
 const PRINTED_CLIENTS: usize = 20;
+const PRINTED_BUSIEST: usize = 5;
