@@ -121,7 +121,7 @@ impl TestSite {
             .current()
             .policy
             .identify(&fields.identity, self.syntax);
-        services.traffic().log_out(&fields, &limits, lasted);
+        services.traffic().log_out(&fields, &limits, lasted, None);
     }
 
     pub(crate) fn disconnect_all(&mut self) {

@@ -10,6 +10,8 @@
 //! | client id shared | the same, from addresses that take turns; or only these turns, every 15 seconds | 20 s; a minute |
 //! | login flood | one address has 20 brief connections a second | 20 s |
 //!
+//! A script that connects for each message says DISCONNECT, so its id is a loop only at the rate of a flood.
+//!
 //! These tables have only hashes. The names go to the [`problems`](super::problems).
 
 use std::collections::HashMap;
@@ -33,6 +35,8 @@ pub(super) struct Departure<'a> {
     pub(super) id: Option<(Option<&'a str>, &'a str)>,
     pub(super) peer: IpAddr,
     pub(super) lasted: Duration,
+    /// Whether the client has closed it in its protocol, without an error.
+    pub(super) is_intended: bool,
     /// The uptime in seconds.
     pub(super) second: u64,
 }
@@ -59,6 +63,7 @@ impl LoopDetector {
             id,
             peer,
             lasted,
+            is_intended,
             second,
         } = departure;
         let hash = id.map(|id| self.hasher.hash_one(id));
@@ -70,7 +75,12 @@ impl LoopDetector {
         }
 
         if let Some(hash) = known_id {
-            return self.ids.find(hash, second)?.add(peer, second);
+            let streaks = self.ids.find(hash, second)?;
+            return if is_intended {
+                streaks.add_intended(second)
+            } else {
+                streaks.add(peer, second)
+            };
         }
         let streak = self.addresses.find(self.hasher.hash_one(peer), second)?;
         streak.add(FLOOD, second).then(|| Loop {
@@ -118,7 +128,9 @@ impl<T: Default> Suspects<T> {
 /// The brief connections of one client id.
 #[derive(Debug, Default)]
 struct IdStreaks {
-    all: Streak,
+    /// Those that ended with a normal DISCONNECT. The other fields omit them.
+    intended: Streak,
+    lost: Streak,
     /// Those from an address that the id had before, but not last. A device that has moved does not come back.
     turns: Streak,
     /// At most [`MAX_SHARERS`], the latest last.
@@ -126,6 +138,13 @@ struct IdStreaks {
 }
 
 impl IdStreaks {
+    fn add_intended(&mut self, second: u64) -> Option<Loop> {
+        self.intended.add(FLOOD, second).then(|| Loop {
+            kind: LoopKind::Reconnects,
+            connections: self.intended.take_unreported(),
+        })
+    }
+
     fn add(&mut self, peer: IpAddr, second: u64) -> Option<Loop> {
         let is_turn = self.peers.contains(&peer) && self.peers.last() != Some(&peer);
         self.peers.retain(|known| *known != peer);
@@ -135,7 +154,7 @@ impl IdStreaks {
         self.peers.push(peer);
 
         let keeps_turning = is_turn && self.turns.add(TURNS, second);
-        let is_fast = self.all.add(RECONNECTS, second);
+        let is_fast = self.lost.add(RECONNECTS, second);
         if !(keeps_turning || is_fast) {
             return None;
         }
@@ -148,7 +167,10 @@ impl IdStreaks {
         } else {
             LoopKind::Reconnects
         };
-        let connections = self.all.take_unreported().max(self.turns.take_unreported());
+        let connections = self
+            .lost
+            .take_unreported()
+            .max(self.turns.take_unreported());
         Some(Loop { kind, connections })
     }
 }
@@ -223,7 +245,7 @@ const FLOOD: Frequency = Frequency {
 pub(super) const FLOOD_RATE: u64 = FLOOD.events as u64 / FLOOD.seconds;
 /// The most addresses that are named for one id.
 pub(crate) const MAX_SHARERS: usize = 4;
-/// Both tables together then take about 400 KiB.
+/// Both tables together then take about 450 KiB.
 const MAX_SUSPECTS: usize = 896;
 /// In 128 KiB, these know most ids of a fleet of 20,000.
 const KNOWN_IDS: usize = 1 << 16;
@@ -237,6 +259,7 @@ fn the_tables_have_a_ceiling_and_forget_silent_suspects() {
             id: Some((None, id)),
             peer: IpAddr::from(address.to_be_bytes()),
             lasted: Duration::ZERO,
+            is_intended: false,
             second,
         });
         let peers = detector

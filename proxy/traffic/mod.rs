@@ -62,7 +62,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, SystemTime};
 
 use gate::policy::{AddressSyntax, Policy};
-use gate::{Direction, Limits, Meter, VerdictKind};
+use gate::{Direction, Limits, Meter, PeerClose, Side, VerdictKind};
 use tokio::time::Instant;
 
 pub(crate) use activity::Recent;
@@ -271,7 +271,13 @@ impl Traffic {
     }
 
     /// Records the end of a connection that the broker had accepted, and lists the loop that it belongs to.
-    pub(crate) fn log_out(&self, fields: &ConnectionFields<'_>, limits: &Limits, lasted: Duration) {
+    pub(crate) fn log_out(
+        &self,
+        fields: &ConnectionFields<'_>,
+        limits: &Limits,
+        lasted: Duration,
+        close: Option<&PeerClose>,
+    ) {
         let who = fields.identity;
         let id = who
             .client
@@ -280,6 +286,8 @@ impl Traffic {
             id: id.map(|id| (who.vhost, id)),
             peer: fields.peer.ip(),
             lasted,
+            is_intended: close
+                .is_some_and(|close| close.side == Side::Client && close.why.is_none()),
             second: self.second.load(Relaxed),
         });
         if let Some(found) = found {

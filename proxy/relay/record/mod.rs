@@ -471,7 +471,7 @@ impl ConnectionRecord {
         {
             self.services
                 .traffic
-                .log_out(&fields, limits, closed.lasted);
+                .log_out(&fields, limits, closed.lasted, closing);
         }
         if tracing::enabled!(tracing::Level::INFO) && !is_quiet {
             telemetry::closed_with_loss(&fields, ending, closed, lost);
