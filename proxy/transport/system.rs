@@ -85,12 +85,24 @@ mod calls {
         if size / 2 <= *RMEM_MAX || !*CAN_UNLOCK {
             SockRef::from(socket).set_recv_buffer_size(size / 2)?;
         } else {
+            let mark = getsockopt(socket, ReceiveLowMark)?;
             setsockopt(socket, BufferLock, &0)?;
             setsockopt(socket, ReceiveLowMark, &(size / 2))?;
-            setsockopt(socket, ReceiveLowMark, &1)?;
             setsockopt(socket, BufferLock, &RECEIVE_LOCK)?;
+            setsockopt(socket, ReceiveLowMark, &mark)?;
         }
         Ok(setsockopt(socket, WindowClamp, &size)?)
+    }
+
+    #[cfg(test)]
+    #[tokio::test]
+    async fn a_buffer_that_grows_beyond_the_system_limit_keeps_its_mark() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let socket = TcpStream::connect(listener.local_addr().unwrap());
+        let socket = socket.await.unwrap();
+        wake_after(&socket, 5_000).unwrap();
+        resize_receive_buffer(&socket, 2 * *RMEM_MAX + 2).unwrap();
+        assert_eq!(getsockopt(&socket, ReceiveLowMark), Ok(5_000));
     }
 
     /// Discards up to `most` received bytes without copying them (tcp(7)).
@@ -268,7 +280,7 @@ mod calls {
             IP_LOCAL_PORT_RANGE,
             u32
         );
-        sockopt_impl!(ReceiveLowMark, SetOnly, SOL_SOCKET, SO_RCVLOWAT, usize);
+        sockopt_impl!(ReceiveLowMark, Both, SOL_SOCKET, SO_RCVLOWAT, usize);
         sockopt_impl!(TcpInfo, GetOnly, IPPROTO_TCP, TCP_INFO, [u8; 160]);
         sockopt_impl!(LongTcpInfo, GetOnly, IPPROTO_TCP, TCP_INFO, [u8; 232]);
         sockopt_impl!(WindowClamp, SetOnly, IPPROTO_TCP, TCP_WINDOW_CLAMP, usize);

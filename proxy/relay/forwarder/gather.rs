@@ -6,7 +6,7 @@
 //! But Linux acknowledges a single segment only when it is read, or after 40 ms, and some devices await each
 //! acknowledgement. So a wait is short, and it is a *miss* if it ends while the sender is silent or has sent little. A
 //! distant sender misses too while its window grows, but sends twice as much each time. Any other sender that misses
-//! twice within a MiB is read at once for the next one.
+//! twice within a MiB is read at once for the next one. So is a sender whose waits stay empty, which only costs calls.
 
 use std::time::Duration;
 
@@ -28,6 +28,8 @@ struct Waits {
     missed: u64,
     /// That miss is forgotten at this position.
     forgets_at: u64,
+    /// The waits in a row in which nothing has arrived; below [`MAX_EMPTY_WAITS`].
+    empty: u8,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -104,6 +106,9 @@ impl Waits {
 
     /// Ends the current wait before its time, and begins the next one if there is a mark for it.
     fn begin(&mut self, position: u64, mark: Option<usize>, now: Instant) {
+        if self.current.is_some() {
+            self.empty = 0;
+        }
         self.current = mark
             .filter(|_| position >= self.resumes_at)
             .map(|mark| Wait {
@@ -116,7 +121,17 @@ impl Waits {
     /// Learns from a wait that has lasted its whole time.
     fn judge(&mut self, gathered: u64, silence: Duration) {
         // If nothing has arrived, no segment has waited for its acknowledgement.
-        if gathered == 0 || gathered >= LITTLE && silence < MAX_WAIT / 2 {
+        if gathered == 0 {
+            self.empty += 1;
+            if self.empty == MAX_EMPTY_WAITS {
+                self.empty = 0;
+                self.resumes_at += PAUSE;
+            }
+            return;
+        }
+
+        self.empty = 0;
+        if gathered >= LITTLE && silence < MAX_WAIT / 2 {
             return;
         }
 
@@ -130,13 +145,15 @@ impl Waits {
 
 /// Fewer bytes arrive in one or two segments.
 const MIN_MARK: u64 = 3_000;
-/// Half of the smallest receive buffer. Linux would enlarge the buffer for more.
+/// Half of the smallest receive buffer, which is the highest mark that Linux accepts for it.
 const MAX_MARK: u64 = 32 << 10;
 /// Only a sender that has earned a large buffer gets this mark.
 pub(super) const FLOOD_MARK: usize = 1 << 20;
 /// Half of the delay of an acknowledgement.
 const MAX_WAIT: Duration = Duration::from_millis(20);
-/// Less than four segments.
-const LITTLE: u64 = 5_000;
-/// The bytes that are read at once after two misses.
+/// More than a small device sends before it awaits an acknowledgement: lwIP's buffer has two to four segments.
+const LITTLE: u64 = 10_000;
+/// A distant sender has one empty wait between two flights.
+const MAX_EMPTY_WAITS: u8 = 3;
+/// The bytes that are read at once when waiting does not pay.
 const PAUSE: u64 = 1 << 20;

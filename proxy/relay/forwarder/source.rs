@@ -577,6 +577,11 @@ impl Source {
         if self.handshake.is_some() || self.awaits_permit() || !socket.wakes_at_mark() {
             return Coming::Unknown;
         }
+        // Until its size is fixed, Linux may enlarge the buffer for a mark, and clamp the window to that mark.
+        if !self.sizes.are_fixed() {
+            return Coming::Unknown;
+        }
+
         // TLS and WebSocket only add bytes, and a part of a record cannot be decrypted.
         let (held, lacking) = socket.records().map_or((0, 0), |it| it.current());
         Coming::Rest(left.saturating_sub(held).max(lacking))

@@ -81,8 +81,25 @@ async fn a_sender_that_has_stopped_costs_one_wait() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_slow_link_costs_three_waits_but_a_distant_sender_keeps_gathering() {
+    for (flight, expected) in [(0, 3), (30_000, 20)] {
+        let mut upload = Upload::new();
+        let mut waits = 0;
+        for _ in 0..20 {
+            waits += u32::from(upload.waits_for(0, 0).await);
+            // The first segment after a pause is read at once.
+            upload.position += 1_448;
+            if flight > 0 {
+                upload.waits_for(flight, 0).await;
+            }
+        }
+        assert_eq!(waits, expected, "flights of {flight} bytes");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_device_that_awaits_each_acknowledgement_is_read_at_once_after_two_waits() {
-    for (bytes, silence) in [(512, 19), (512, 1), (4_000, 2), (7_300, 14), (30_000, 10)] {
+    for (bytes, silence) in [(512, 19), (512, 1), (4_000, 2), (7_300, 8), (30_000, 10)] {
         let mut upload = Upload::new();
         let mut waits = 0;
         while upload.position < 1 << 20 {
@@ -94,7 +111,7 @@ async fn a_device_that_awaits_each_acknowledgement_is_read_at_once_after_two_wai
 
 #[tokio::test(start_paused = true)]
 async fn a_steady_link_and_a_growing_window_keep_gathering() {
-    let steady = [(7_500, 9); 4];
+    let steady = [(10_000, 9); 4];
     let growing = [(3_000, 18), (14_000, 15), (28_000, 10), (30_000, 0)];
     for waits in [steady, growing] {
         let mut upload = Upload::new();
