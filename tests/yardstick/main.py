@@ -23,7 +23,14 @@ from accepted import ACCEPTED, BUILD, DIRECT, MANUAL
 from ends import PLAYED_ALONE
 from libraries import LIBRARIES
 from play import DELAY, NO_REASON, UNTOLD, Case, Faults, Play
-from scenarios import SCENARIOS, WITH_A_NAME_SERVER, backlog_under_a_rate, broker_pauses, job_during_a_shutdown
+from scenarios import (
+    SCENARIOS,
+    WITH_A_NAME_SERVER,
+    backlog_under_a_rate,
+    broker_pauses,
+    device_awaits_each_acknowledgement,
+    job_during_a_shutdown,
+)
 from sites import LIMIT, ROOT, Entrance, Site
 from verdicts import Results, failures, judge, needs_another_play
 
@@ -95,7 +102,7 @@ def company(case: Case) -> int:
     if case.memory:
         # Other plays would count for its memory and its delays, and a storm overflows the broker's queue of new connections.
         return 1
-    if case.scenario in PLAYED_ALONE:
+    if case.scenario in (*PLAYED_ALONE, device_awaits_each_acknowledgement):
         return 1
     if case.scenario in WITH_A_NAME_SERVER:
         # sizegate times its name server, which is a thread of this program.

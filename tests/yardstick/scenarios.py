@@ -571,6 +571,15 @@ def slow_modem(play: Play) -> None:
     play.expect(["device-0"])
 
 
+def device_awaits_each_acknowledgement(play: Play) -> None:
+    """Like uIP and ESP-AT, it sends nothing while a segment is unacknowledged. Linux acknowledges an unread one late."""
+    client = play.connect(acknowledged=True)
+    names = [f"image-{number}" for number in range(5)]
+    for name in names:
+        play.delays.append(client.call("upload_in_steps", play.outbox, f"<{name}>", 30_000, 512) or 0)
+    play.expect(names)
+
+
 def abandoned_handshakes(play: Play) -> None:
     """Devices that have vanished in their handshake hold all places, and then others connect at once."""
     client = play.connect(acknowledged=True)
@@ -697,6 +706,7 @@ SCENARIOS = [
     Scenario(subscribed_device_leaves, ["paho"], sends_large=False, paths=(REMOTE,), memory=FLEET_LIMIT),
     Scenario(backlog_under_a_rate, ["paho"], sends_large=False, paths=(REMOTE,), flags=RATE, memory=FLEET_LIMIT),
     Scenario(slow_modem, ["devices"], sends_large=False, paths=(REMOTE,)),
+    Scenario(device_awaits_each_acknowledgement, ["devices"], sends_large=False, paths=(REMOTE, REMOTE_TLS)),
     Scenario(slow_commit_timer, ["pika"], sends_large=False, paths=(LOCAL,), flags=RECEIVE_LIMIT),
     Scenario(broker_pauses, ["paho"], flags=CLOSE),
     Scenario(subscriber_pauses, CLIENTS, paths=(LOCAL,)),

@@ -1,8 +1,10 @@
 """Many small MQTT devices in one program. They use sockets directly, because no library runs thousands cheaply."""
 
 import asyncio
+import fcntl
 import socket
 import ssl
+import termios
 import time
 
 from driver import Driver
@@ -90,6 +92,25 @@ class Library(Driver):
             return await asyncio.gather(*(device(*it) for it in self.devices), return_exceptions=True)
 
         return sum(isinstance(it, Exception) for it in run(fleet()))
+
+    def upload_in_steps(self, address, start, size, step):
+        """Logs in, and awaits TCP's acknowledgement of each step of one message. Returns the seconds until its PUBACK."""
+        device = socket.create_connection(self.broker)
+        device.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if self.tls:
+            device = self.tls.wrap_socket(device, server_hostname=self.broker[0])
+        message = packet(0x32, text(address) + b"\0\x01" + start.encode().ljust(size, b"x"))
+
+        with device:
+            device.sendall(CONNECT)
+            device.recv(4) or self.fail()
+            began = time.monotonic()
+            for at in range(0, len(message), step):
+                device.sendall(message[at : at + step])
+                while any(fcntl.ioctl(device, termios.TIOCOUTQ, bytes(4))):
+                    time.sleep(0.0005)
+            device.recv(4) or self.fail()
+            return time.monotonic() - began
 
     def abandon(self, count):
         """Opens connections that never finish their CONNECT, like devices that have lost their signal."""
