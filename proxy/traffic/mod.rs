@@ -385,6 +385,8 @@ impl Traffic {
     }
 
     /// Begins a new second. `sums` returns the messages of all clients since the start, by direction.
+    // The count of instructions finds this function by its name.
+    #[inline(never)]
     pub fn begin_second(&self, now: Instant, sums: impl Fn() -> [Sums; 2]) {
         let earlier = Duration::from_secs(self.second.load(Relaxed) - 1);
         let uptime = now.saturating_duration_since(self.started);

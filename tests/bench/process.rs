@@ -98,6 +98,9 @@ fn run(name: &str, case: Case, repetitions: u32, profile: &str) -> f64 {
             let mut valgrind = Command::new("valgrind");
             valgrind.args([
                 "--tool=callgrind",
+                // This work goes by the clock, so a slow run would charge each repetition with more of it.
+                "--toggle-collect=*Traffic::begin_second",
+                "--collect-atstart=yes",
                 &format!("--callgrind-out-file={profile}"),
             ]);
             valgrind.arg(format!("--log-file={}", log.path().display()));
