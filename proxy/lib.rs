@@ -48,6 +48,7 @@ pub mod cli;
 pub mod commands;
 mod compat;
 pub mod config;
+mod hashed;
 #[doc(hidden)]
 pub mod internal;
 #[doc(hidden)]

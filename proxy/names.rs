@@ -123,7 +123,7 @@ fn cut(text: &str, longest: usize) -> Cow<'_, str> {
 
 /// Limits the length of a text and replaces characters that change how a line looks.
 fn printable_start(text: &str, longest: usize) -> Cow<'_, str> {
-    if text.len() <= longest && !text.contains(is_deceptive) {
+    if text.len() <= longest && (text.is_ascii() || !text.contains(is_deceptive)) {
         return Cow::Borrowed(text);
     }
     let mut shown = String::new();

@@ -27,7 +27,7 @@ use crate::telemetry::{self, MemoryLimit, NamedAddresses};
 use crate::tools::live::facts::Facts;
 use crate::tools::{Site, State, live};
 use crate::transport::descriptors;
-use crate::upstream::{BrokerProbes, BrokerWatch};
+use crate::upstream::{BrokerLeg, BrokerProbes, BrokerWatch};
 
 /// A running sizegate whose ports are open.
 #[derive(Debug)]
@@ -315,6 +315,7 @@ async fn serve(sockets: Vec<ListeningSocket>, shared: &Arc<Relay>) -> Result<(),
 
         let reception = ClientReception {
             shared: Arc::clone(shared),
+            leg: BrokerLeg::shared(&route),
             route,
             run_queue: RunQueue::default(),
             time_share: has_tls.then(|| Arc::clone(&time_share)),

@@ -129,13 +129,21 @@ impl BrokerStates {
     /// Records the result of a client's attempt.
     pub(crate) fn dialled<T, E>(&self, broker: &str, result: &Result<T, E>) {
         let mut states = lock(&self.states);
-        let state = states.entry(broker.into()).or_default();
+        let state = match states.get_mut(broker) {
+            Some(known) => known,
+            None => states.entry(broker.into()).or_default(),
+        };
+        let stays_up = result.is_ok() && state.is_up == Some(true);
         state.last_client = Some(Instant::now());
         match result {
             Ok(_) => state.last_reached = state.last_client,
             Err(_) => self.report_sign_of_outage(),
         }
-        self.update(&mut states, broker, result);
+
+        // With other brokers, a success may also let an abandoned one be forgotten.
+        if !stays_up || states.len() > 1 {
+            self.update(&mut states, broker, result);
+        }
     }
 
     /// Records that a client has failed at a step that probes do not take. Only an accepted client ends that failure.

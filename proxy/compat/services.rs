@@ -54,7 +54,7 @@ impl ClientCounts {
 
 /// Serves one client in a task on this thread. A panic ends only this connection.
 pub fn serve(shared: &Arc<RelayContext>, route: &Arc<Route>, client: TcpStream, peer: SocketAddr) {
-    serve_client(&Arc::new(resolve(shared)), route, None, client, peer);
+    serve_client(&Arc::new(resolve(shared)), route, None, None, client, peer);
 }
 
 fn resolve(shared: &RelayContext) -> Relay {

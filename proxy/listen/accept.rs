@@ -88,7 +88,7 @@ pub(crate) async fn accept_for(
             biased;
             () = stop.cancelled() => return,
             () = port.changed() => {}
-            () = acceptor.accept_one(), if is_open => continue,
+            () = acceptor.accept_all(), if is_open => {}
         }
 
         // tokio never forgets that a socket has been shut down, and would report it as ready for ever.
@@ -113,6 +113,13 @@ struct Acceptor<R> {
 }
 
 impl<R: Reception> Acceptor<R> {
+    /// Never returns. It yields at the end of each time slice, so a storm of clients does not hide a stop.
+    async fn accept_all(&mut self) {
+        loop {
+            self.accept_one().await;
+        }
+    }
+
     async fn accept_one(&mut self) {
         self.wait_for_a_descriptor().await;
         self.window

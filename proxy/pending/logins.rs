@@ -3,7 +3,6 @@
 //! Each entry belongs to an open connection, and each waiter to a login. A connection takes a lock only at its login,
 //! at its end, and while a login waits for it.
 
-use std::collections::HashMap;
 use std::hash::{BuildHasher, Hash, RandomState};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
@@ -12,13 +11,14 @@ use std::task::Waker;
 use gate::internal::Credentials;
 use tokio::sync::oneshot;
 
+use crate::hashed::HashedMap;
 use crate::lock::lock;
 
 /// The latest connection for each key.
 #[derive(Debug, Default)]
 pub(crate) struct LoginRegistry {
     hasher: RandomState,
-    latest: Mutex<HashMap<LoginKey, Arc<Entry>>>,
+    latest: Mutex<HashedMap<LoginKey, Arc<Entry>>>,
 }
 
 /// A keyed hash of names, so that their length costs nothing.

@@ -136,11 +136,16 @@ impl<S: Socket> Directions<S> {
         self.of(side).source().abandon();
     }
 
-    /// Whether a part of the client's next frame has arrived. TLS shows no byte of a record until it is complete.
+    /// Whether a part of the client's next frame has arrived.
     pub(super) fn is_client_within_frame(&mut self) -> bool {
+        self.is_client_within_record() || !self.forwarders.client.is_quiet()
+    }
+
+    /// TLS shows no byte of a record until it is complete.
+    #[inline]
+    fn is_client_within_record(&mut self) -> bool {
         let records = self.sockets.client.as_mut().and_then(Socket::records);
         records.is_some_and(|records| records.unfinished() > 0)
-            || !self.forwarders.client.is_quiet()
     }
 
     /// Whether the client has ever sent a message.
@@ -178,20 +183,26 @@ impl<S: Socket> Directions<S> {
         }
     }
 
-    /// See [`Forwarder::gather`]. Returns the earlier time of the two.
+    /// See [`Forwarder::may_gather`].
     #[inline]
+    pub(super) fn may_gather(&mut self) -> bool {
+        self.is_client_within_record()
+            || self.forwarders.client.may_gather()
+            || self.forwarders.broker.may_gather()
+    }
+
+    /// See [`Forwarder::gather`]. Returns the earlier time of the two.
     pub(super) fn gather(
         &mut self,
         gate: &mut dyn RelayGate,
-        may_wait: impl Fn() -> bool,
+        may_wait: bool,
         now: Instant,
     ) -> Option<Instant> {
         let mut earliest = None;
         for from in SIDES {
             let (forwarder, sockets) = self.split(from);
             if let Some(sender) = sockets.sender
-                && forwarder.may_gather(sender)
-                && let Some(until) = forwarder.gather(sender, gate, may_wait(), now)
+                && let Some(until) = forwarder.gather(sender, gate, may_wait, now)
             {
                 earliest = Some(until.min(earliest.unwrap_or(until)));
             }

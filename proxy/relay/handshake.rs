@@ -139,16 +139,23 @@ impl Handshake {
 #[derive(Debug)]
 pub(super) struct HandshakeMemory {
     /// The large buffers that these clients share.
-    pool: PollSemaphore,
-    /// A large buffer, while the client needs one.
-    large_buffer: Option<OwnedSemaphorePermit>,
+    pool: Arc<Semaphore>,
+    /// None unless the client needs one, which few do.
+    large_buffer: Option<Box<LargeBuffer>>,
+}
+
+#[derive(Debug)]
+struct LargeBuffer {
+    request: PollSemaphore,
+    /// None while the client waits for it.
+    permit: Option<OwnedSemaphorePermit>,
 }
 
 impl HandshakeMemory {
     /// A small buffer that can grow to a large one from `pool`.
     pub(super) fn new(pool: &Arc<Semaphore>) -> Self {
         Self {
-            pool: PollSemaphore::new(Arc::clone(pool)),
+            pool: Arc::clone(pool),
             large_buffer: None,
         }
     }
@@ -159,8 +166,15 @@ impl HandshakeMemory {
         if held < SMALL_BUFFER {
             return Poll::Ready(SMALL_BUFFER);
         }
-        if self.large_buffer.is_none() {
-            self.large_buffer = ready!(self.pool.poll_acquire(cx));
+
+        let large = self.large_buffer.get_or_insert_with(|| {
+            Box::new(LargeBuffer {
+                request: PollSemaphore::new(Arc::clone(&self.pool)),
+                permit: None,
+            })
+        });
+        if large.permit.is_none() {
+            large.permit = ready!(large.request.poll_acquire(cx));
         }
         Poll::Ready(usize::MAX)
     }

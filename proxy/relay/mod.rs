@@ -29,7 +29,6 @@ mod watch;
 #[cfg(test)]
 mod tests;
 
-use std::fmt::Display;
 use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -60,7 +59,7 @@ use crate::pending::UnidentifiedSlot;
 use crate::services::Services;
 use crate::telemetry::Milestone;
 use crate::transport::Socket;
-use crate::upstream::{ConnectError, Route};
+use crate::upstream::{BrokerLeg, ConnectError, Route};
 
 /// What all connections share.
 #[derive(Debug)]
@@ -123,6 +122,7 @@ impl Relay {
 pub(crate) fn serve_client(
     shared: &Arc<Relay>,
     route: &Arc<Route>,
+    leg: Option<Arc<BrokerLeg>>,
     ticket: Option<Ticket>,
     client: TcpStream,
     peer: SocketAddr,
@@ -161,9 +161,9 @@ pub(crate) fn serve_client(
     let context = Arc::clone(shared);
     let route = Arc::clone(route);
     let starting = async move {
-        let (started, hop) =
-            start_client(&context, &route, client, record, handshake, needs).await?;
-        let mut pump = establish(&context, started, route.broker(&hop)).await?;
+        let (started, leg) =
+            start_client(&context, &route, leg, client, record, handshake, needs).await?;
+        let mut pump = establish(&context, started, &leg.broker).await?;
         pump.keep_slot(slot);
         Some(pump)
     };
@@ -192,7 +192,7 @@ struct BrokerNeeds {
 async fn establish<S: Socket>(
     shared: &Relay,
     started: StartedRelay<'_, S>,
-    broker: &(dyn Display + Sync),
+    broker: &str,
 ) -> Option<Box<Pump<S>>> {
     let mut pump = started.pump;
     let mut dial = started.dial;
@@ -219,11 +219,11 @@ async fn establish<S: Socket>(
         match result {
             Ok(dialled) => {
                 pump.attach(dialled);
-                pump.reached(Milestone::Dialled(broker));
+                pump.reached(Milestone::Dialled(&broker));
             }
             Err(error) => {
                 let (connection, peer) = pump.client();
-                record_failure(shared, &broker.to_string(), &error);
+                record_failure(shared, broker, &error);
                 let reason = error.reason();
                 match &error {
                     ConnectError::Unreachable(cause) if error.lacks_ports() => {
@@ -246,11 +246,11 @@ async fn connect<S: Socket>(
     shared: &Relay,
     pump: &mut Pump<S>,
     dial: Dial<'_, S>,
-    broker: &(dyn Display + Sync),
+    broker: &str,
 ) -> Option<Result<BrokerConnection<S>, ConnectError>> {
     pump.pause_handshake();
     let began = Instant::now();
-    pump.await_takeover(&broker.to_string()).await;
+    pump.await_takeover(broker).await;
 
     let draining = &shared.services.lifecycle.draining;
     let shutdown = async {
@@ -260,7 +260,7 @@ async fn connect<S: Socket>(
         }
     };
 
-    pump.reached(Milestone::Dialling(broker));
+    pump.reached(Milestone::Dialling(&broker));
     tokio::select! {
         biased;
         result = dial.begin(began.elapsed()) => Some(result),

@@ -187,7 +187,7 @@ impl<S: Socket> Pump<S> {
     }
 
     /// Records the end of the connection.
-    pub(super) fn close(mut self) {
+    pub(super) fn close(mut self: Box<Self>) {
         debug_assert!(self.closing.is_over());
         self.record
             .exceeded(self.closing.exceeded(), Some(&*self.gate));
@@ -196,7 +196,8 @@ impl<S: Socket> Pump<S> {
         }
         let [mut lost, lost_received] = self.directions.both().map(Forwarder::lost);
         lost += self.directions.unsent_to_broker(&self.closing) + self.closing.lost_after_close();
-        let mut is_whole = self.closing.is_whole() || self.gate.info().phase == Phase::Unidentified;
+        let mut is_whole =
+            self.closing.is_whole() || self.gate.login_phase() == Phase::Unidentified;
         // A broker that is no longer read cannot answer its close.
         is_whole |=
             self.closing.is_done_with_broker() && !self.directions.of(Side::Client).has_output();
@@ -266,6 +267,7 @@ impl<S: Socket> Pump<S> {
     }
 
     /// Whether the connection is among the stalled ones that have to be closed.
+    #[inline(always)]
     fn is_chosen_stall(&mut self, cx: &mut Context<'_>) -> bool {
         let awaits = self.directions.both().map(Forwarder::awaits);
         let watch = self.watch.as_mut();
@@ -315,7 +317,9 @@ impl<S: Socket> Pump<S> {
         if let Some(expiry) = self.directions.review_claim(self.shared.memory(), now) {
             self.timers.set_at_latest(Deadline::Rest, expiry);
         }
-        self.gather(now);
+        if self.directions.may_gather() {
+            self.gather(now);
+        }
 
         if self.closing.needs_looks() {
             self.linger(cx, meter, now);
@@ -329,13 +333,11 @@ impl<S: Socket> Pump<S> {
     }
 
     /// Lets the rest of a frame gather in its socket, unless somebody waits for those bytes or for their memory.
-    #[inline]
+    #[inline(never)]
     fn gather(&mut self, now: Instant) {
-        let may_wait = || {
-            self.closing.has_not_begun()
-                && !self.takeover.as_ref().is_some_and(Takeover::is_awaited)
-                && self.shared.memory().pressure() == Pressure::None
-        };
+        let may_wait = self.closing.has_not_begun()
+            && !self.takeover.as_ref().is_some_and(Takeover::is_awaited)
+            && self.shared.memory().pressure() == Pressure::None;
         let until = self.directions.gather(&mut *self.gate, may_wait, now);
         self.timers.set(Deadline::Gathering, until);
     }
@@ -515,7 +517,7 @@ impl<S: Socket> Pump<S> {
     #[inline]
     fn lift_handshake_memory(&mut self) -> bool {
         self.handshake.is_some()
-            && self.gate.info().phase == Phase::Accepted
+            && self.gate.login_phase() == Phase::Accepted
             && self.directions.of(Side::Client).source().accept()
     }
 

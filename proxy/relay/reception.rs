@@ -13,12 +13,14 @@ use super::{Relay, serve_client};
 use crate::listen::{self, Newcomer, Reception};
 use crate::memory::{Room, RunQueue};
 use crate::pending::Silence;
-use crate::upstream::Route;
+use crate::upstream::{BrokerLeg, Route};
 
 /// The clients of one listener on one thread.
 pub(crate) struct ClientReception {
     pub(crate) shared: Arc<Relay>,
     pub(crate) route: Arc<Route>,
+    /// See [`BrokerLeg::shared`].
+    pub(crate) leg: Option<Arc<BrokerLeg>>,
     pub(crate) run_queue: RunQueue,
     /// The thread's time for handshakes; none if the route has no TLS.
     pub(crate) time_share: Option<Arc<TimeShare>>,
@@ -54,7 +56,8 @@ impl Reception for ClientReception {
             self.run_queue.prepare();
         }
         let ticket = self.time_share.clone().map(Ticket::new);
-        serve_client(&self.shared, &self.route, ticket, client, peer);
+        let leg = self.leg.clone();
+        serve_client(&self.shared, &self.route, leg, ticket, client, peer);
     }
 
     fn has_memory(&self) -> bool {

@@ -33,7 +33,7 @@ use crate::listen::{
 use crate::memory::ReceiverKind;
 use crate::telemetry::{Incident, Milestone};
 use crate::traffic::ProblemKind::{ClientRejected, UnknownForwarded};
-use crate::transport::{BrokerSizes, Hop, Socket, SocketStream};
+use crate::transport::{BrokerSizes, Socket, SocketStream};
 use crate::upstream::{self, BrokerLeg, ConnectError, Route};
 
 /// A connection with a known protocol.
@@ -45,16 +45,17 @@ pub(super) struct StartedRelay<'a, S: Socket> {
     pub(super) dialled: Option<Box<Result<BrokerConnection<S>, ConnectError>>>,
 }
 
-/// Negotiates with a client and detects its protocol; `None` if the connection ended. Also returns its TCP
-/// connection to sizegate.
+/// Negotiates with a client and detects its protocol; `None` if the connection ended. Also returns the way
+/// to its broker, which is `leg` if the route has a shared one.
 pub(super) async fn start_client(
     shared: &Arc<Relay>,
     route: &Arc<Route>,
+    leg: Option<Arc<BrokerLeg>>,
     client: TcpStream,
     mut record: Box<ConnectionRecord>,
     mut handshake: Handshake,
     needs: Needs,
-) -> Option<(StartedRelay<'static, SocketStream>, Hop)> {
+) -> Option<(StartedRelay<'static, SocketStream>, Arc<BrokerLeg>)> {
     let (_, peer) = record.client();
     let buffers = &shared.services.pending_clients.large_buffers;
     let mut negotiation = Negotiation::new(peer, &shared.flags.forwarded_for_from, buffers);
@@ -95,9 +96,8 @@ pub(super) async fn start_client(
 
     let origin = incoming.origin;
     record.set_hop(origin.hop);
-    let leg = BrokerLeg::of(route, &origin.hop);
-    let broker = leg.broker.clone();
-    record.await_answer(leg);
+    let leg = leg.unwrap_or_else(|| BrokerLeg::to(route.broker(&origin.hop), route));
+    record.await_answer(Arc::clone(&leg));
 
     let settings = shared.settings();
     let opening = Opening {
@@ -121,13 +121,14 @@ pub(super) async fn start_client(
 
     let context = Arc::clone(shared);
     let route = Arc::clone(route);
+    let dialled = Arc::clone(&leg);
     let tls = negotiation.tls;
     let dial = Dial::Prepared(Box::new(move |waited| {
         let dial = Box::pin(async move {
             let _needs = needs.broker;
             let attempt = || upstream::connect_as(&route, &origin, &tls, sizes);
-            let connected =
-                dial_again(&context, &broker, waited, attempt, || route.timeout_error()).await?;
+            let timeout = || route.timeout_error();
+            let connected = dial_again(&context, &dialled.broker, waited, attempt, timeout).await?;
             let broker = connected.stream;
             let entry = connected.entry.map(Box::new);
             Ok(BrokerConnection { broker, entry })
@@ -145,7 +146,7 @@ pub(super) async fn start_client(
     };
     let client = incoming.stream;
     let started = start_relay(shared, client, record, &opening, sockets, handshake, dial).await?;
-    Some((started, origin.hop))
+    Some((started, leg))
 }
 
 /// Negotiates with a client until its handshake times out.

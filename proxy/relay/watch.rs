@@ -127,7 +127,7 @@ impl Watch {
     }
 
     /// Ready when the connection has to be closed because memory is short.
-    #[inline]
+    #[inline(always)]
     pub(super) fn poll_eviction(&mut self, cx: &mut Context<'_>, awaits: [Awaited; 2]) -> Poll<()> {
         if !awaits.contains(&Awaited::Sink) {
             self.stall = None;

@@ -10,14 +10,16 @@
 //! | client id shared | the same, from addresses that take turns; or only these turns, every 15 seconds | 20 s; a minute |
 //! | login flood | one address has 20 brief connections a second | 20 s |
 //!
-//! A script that connects for each message says DISCONNECT, so its id is a loop only at the rate of a flood.
+//! A script that connects for each message says DISCONNECT, so its id is a loop only at the rate of a flood. Two
+//! such scripts with one id still cut each other off sooner or later, so their turns count.
 //!
 //! These tables have only hashes. The names go to the [`problems`](super::problems).
 
-use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
 use std::time::Duration;
+
+use crate::hashed::HashedMap;
 
 #[derive(Debug, Default)]
 pub(super) struct LoopDetector {
@@ -63,8 +65,8 @@ impl LoopDetector {
             id,
             peer,
             lasted,
-            is_intended,
             second,
+            ..
         } = departure;
         let hash = id.map(|id| self.hasher.hash_one(id));
         // A flood overwrites known ids, but it must not hide a suspect.
@@ -75,12 +77,7 @@ impl LoopDetector {
         }
 
         if let Some(hash) = known_id {
-            let streaks = self.ids.find(hash, second)?;
-            return if is_intended {
-                streaks.add_intended(second)
-            } else {
-                streaks.add(peer, second)
-            };
+            return self.ids.find(hash, second)?.add(departure);
         }
         let streak = self.addresses.find(self.hasher.hash_one(peer), second)?;
         streak.add(FLOOD, second).then(|| Loop {
@@ -102,7 +99,7 @@ impl LoopDetector {
 #[derive(Debug, Default)]
 struct Suspects<T> {
     /// At most [`MAX_SUSPECTS`], each with the second of its latest connection.
-    entries: HashMap<u64, (u64, T)>,
+    entries: HashedMap<u64, (u64, T)>,
     /// The second in which silent entries were last removed.
     swept: u64,
 }
@@ -128,9 +125,9 @@ impl<T: Default> Suspects<T> {
 /// The brief connections of one client id.
 #[derive(Debug, Default)]
 struct IdStreaks {
-    /// Those that ended with a normal DISCONNECT. The other fields omit them.
-    intended: Streak,
-    lost: Streak,
+    /// Those that ended with a normal DISCONNECT, while no addresses took turns.
+    of_script: Streak,
+    others: Streak,
     /// Those from an address that the id had before, but not last. A device that has moved does not come back.
     turns: Streak,
     /// At most [`MAX_SHARERS`], the latest last.
@@ -138,14 +135,8 @@ struct IdStreaks {
 }
 
 impl IdStreaks {
-    fn add_intended(&mut self, second: u64) -> Option<Loop> {
-        self.intended.add(FLOOD, second).then(|| Loop {
-            kind: LoopKind::Reconnects,
-            connections: self.intended.take_unreported(),
-        })
-    }
-
-    fn add(&mut self, peer: IpAddr, second: u64) -> Option<Loop> {
+    fn add(&mut self, departure: &Departure<'_>) -> Option<Loop> {
+        let &Departure { peer, second, .. } = departure;
         let is_turn = self.peers.contains(&peer) && self.peers.last() != Some(&peer);
         self.peers.retain(|known| *known != peer);
         if self.peers.len() >= MAX_SHARERS {
@@ -154,23 +145,25 @@ impl IdStreaks {
         self.peers.push(peer);
 
         let keeps_turning = is_turn && self.turns.add(TURNS, second);
-        let is_fast = self.lost.add(RECONNECTS, second);
+        // A faster device may log in several times between two turns.
+        let is_shared = self.turns.goes_on(TURNS, second);
+        let (streak, frequency) = match departure.is_intended && !is_shared {
+            true => (&mut self.of_script, FLOOD),
+            false => (&mut self.others, RECONNECTS),
+        };
+        let is_fast = streak.add(frequency, second);
         if !(keeps_turning || is_fast) {
             return None;
         }
 
-        // A faster device may log in several times between two turns.
-        let kind = if self.turns.goes_on(TURNS, second) {
+        let kind = if is_shared {
             let mut peers = self.peers.clone();
             peers.sort_unstable();
             LoopKind::SharedId(peers)
         } else {
             LoopKind::Reconnects
         };
-        let connections = self
-            .lost
-            .take_unreported()
-            .max(self.turns.take_unreported());
+        let connections = streak.take_unreported().max(self.turns.take_unreported());
         Some(Loop { kind, connections })
     }
 }
@@ -286,4 +279,23 @@ fn the_tables_have_a_ceiling_and_forget_silent_suspects() {
     );
     leave("newer", 0, 31);
     assert_eq!(leave("newer", 0, 31), (1, 1, Some(1)));
+}
+
+#[cfg(test)]
+#[test]
+fn two_scripts_that_disconnect_still_share_their_id() {
+    let mut detector = LoopDetector::default();
+    let peers = [[10, 0, 0, 1], [10, 0, 0, 2]].map(IpAddr::from);
+    let found = (0..30)
+        .zip(peers.iter().cycle())
+        .find_map(|(second, &peer)| {
+            detector.add(&Departure {
+                id: Some((None, "meter")),
+                peer,
+                lasted: Duration::ZERO,
+                is_intended: true,
+                second,
+            })
+        });
+    assert!(matches!(found.unwrap().kind, LoopKind::SharedId(named) if named == peers));
 }

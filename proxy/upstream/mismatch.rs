@@ -3,11 +3,13 @@
 //! The usual causes are mistakes in sizegate's flags, with which no client can connect: TLS, the PROXY header or the
 //! port do not fit the broker. The explanation is only for the operator. The client gets the broker's bytes as they are.
 
+use std::fmt::Display;
+use std::sync::Arc;
+
 use gate::{Ending, PerSide, Reason, Side};
 
 use super::Route;
 use crate::listen::looks_like;
-use crate::transport::Hop;
 
 /// How sizegate connects a client to its broker.
 #[derive(Debug, Default)]
@@ -35,12 +37,17 @@ pub(crate) enum Mismatch {
 }
 
 impl BrokerLeg {
-    pub(crate) fn of(route: &Route, client: &Hop) -> Self {
-        Self {
-            broker: route.broker(client).to_string(),
+    pub(crate) fn to(broker: &dyn Display, route: &Route) -> Arc<Self> {
+        Arc::new(Self {
+            broker: broker.to_string(),
             uses_tls: route.tls.is_some(),
             sends_proxy_header: route.proxy_header.is_some(),
-        }
+        })
+    }
+
+    /// The leg that all clients of a route share; none if each has an original destination of its own.
+    pub(crate) fn shared(route: &Route) -> Option<Arc<Self>> {
+        Some(Self::to(route.destination.upstream()?, route))
     }
 
     /// Judges a connection that has ended before the broker accepted the client, by the first [`FIRST_BYTES`] of both

@@ -7,7 +7,8 @@ use std::time::Instant;
 
 use super::{
     ConsumedQueues, ConsumerStatus, Credentials, DropFacts, Ending, FrameKind, GateEvent, GateInfo,
-    Identity, Limits, Outline, QuotaNames, Recorder, RelayEvent, ShutdownCommand, Side, Step,
+    Identity, Limits, Outline, Phase, QuotaNames, Recorder, RelayEvent, ShutdownCommand, Side,
+    Step,
 };
 
 /// Decides on each byte between the two sides of one connection.
@@ -61,9 +62,14 @@ pub trait RelayGate: Send {
     /// Does what is due.
     fn tick(&mut self, _now: Instant) {}
 
-    /// The state of the connection. It takes too long for each message, unlike the next four methods.
+    /// The state of the connection. It takes too long for each message, unlike the next five methods.
     fn info(&self) -> GateInfo<'_> {
         GateInfo::OPAQUE
+    }
+
+    /// See [`GateInfo::phase`].
+    fn login_phase(&self) -> Phase {
+        self.info().phase
     }
 
     /// The names of the client.

@@ -134,12 +134,15 @@ impl Names {
             claimed.extend(self.user.as_deref());
             claimed.extend(self.known_as.as_deref().map(|[_, user]| &**user));
         }
-        let claimed = claimed
-            .into_iter()
-            .flat_map(|user| self.with_user(user, syntax));
+
+        let mut others = Vec::new();
+        for user in claimed {
+            others.extend(self.with_user(user, syntax));
+        }
+        others.extend(other);
         ClientNames {
             own,
-            others: claimed.chain(other).collect(),
+            others,
             syntax,
         }
     }

@@ -187,7 +187,9 @@ pub(crate) struct Stream<T> {
     pub(super) dropping: u64,
     /// Its allowed messages that are not counted yet.
     pub(crate) unfinished: Unfinished,
-    /// None until all its bytes are dropped because the connection ends.
+    /// Whether all its bytes are dropped because the connection ends.
+    pub(super) follows_leftovers: bool,
+    /// None until there are such bytes, which most connections never have.
     pub(super) leftovers: Option<Box<Leftovers>>,
 }
 
@@ -201,6 +203,7 @@ impl<T> Default for Stream<T> {
             keep_alive: KeepAlive::default(),
             dropping: 0,
             unfinished: Unfinished::default(),
+            follows_leftovers: false,
             leftovers: None,
         }
     }
@@ -236,7 +239,7 @@ impl<T> Stream<T> {
 
     /// Whether its dropped bytes are checked for losses. That begins between two steps.
     pub(crate) fn follows_leftovers(&self) -> bool {
-        self.leftovers.is_some()
+        self.follows_leftovers
     }
 }
 

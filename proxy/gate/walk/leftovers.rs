@@ -64,7 +64,7 @@ pub(super) struct Leftovers {
 #[cold]
 pub(super) fn follow<P: FrameHandler>(protocol: &mut P, from: Side, unfinished: Option<Step>) {
     let stream = protocol.stream(from);
-    if stream.leftovers.is_some() {
+    if stream.follows_leftovers {
         return;
     }
     let mut known = VecDeque::new();
@@ -81,17 +81,22 @@ pub(super) fn follow<P: FrameHandler>(protocol: &mut P, from: Side, unfinished: 
     if protocol.guard().is_unread() {
         known.push_back(Leftover::UNREADABLE);
     }
-    protocol.stream_mut(from).leftovers = Some(Box::new(Leftovers {
-        known,
-        ..Leftovers::default()
-    }));
+
+    let stream = protocol.stream_mut(from);
+    stream.follows_leftovers = true;
+    if !known.is_empty() {
+        stream.leftovers.get_or_insert_default().known = known;
+    }
 }
 
 /// See [`RelayGate::lost_of`](crate::contract::RelayGate::lost_of).
 pub(super) fn lost_of<P: FrameHandler>(protocol: &mut P, from: Side, seen: &[u8], len: u64) -> u64 {
-    let Some(mut leftovers) = protocol.stream_mut(from).leftovers.take() else {
+    let stream = protocol.stream_mut(from);
+    if !stream.follows_leftovers {
         return 0;
-    };
+    }
+
+    let mut leftovers = stream.leftovers.take().unwrap_or_default();
     debug_assert!(seen.is_empty() || seen.len() as u64 == len);
     let undecided = len + leftovers.head.len() as u64;
     let lost = leftovers.advance(protocol, from, seen, len);

@@ -95,6 +95,10 @@ impl<P: FrameHandler> RelayGate for P {
         }
     }
 
+    fn login_phase(&self) -> Phase {
+        self.guard().phase()
+    }
+
     fn identity(&self) -> Identity<'_> {
         self.guard().identity()
     }

@@ -208,7 +208,7 @@ impl Closing {
             ClosingEvent::DrainBegan => {
                 self.is_draining = true;
                 // A client without names has nothing in flight that is worth waiting for.
-                if gate.info().phase == Phase::Unidentified {
+                if gate.login_phase() == Phase::Unidentified {
                     self.end_now(DRAINED, gate);
                 }
             }
@@ -354,8 +354,8 @@ impl Closing {
     /// Whether the broker has ended the connection by itself.
     pub(super) fn is_ended_by_broker(&self, gate: &dyn RelayGate) -> bool {
         // After a close in the protocol, the order in which the sockets close says little.
-        let first = gate.info().closed_by.map(|close| close.side);
-        self.has_left(Side::Broker) && first.or(self.ending().side) == Some(Side::Broker)
+        let first = || gate.info().closed_by.map(|close| close.side);
+        self.has_left(Side::Broker) && first().or(self.ending().side) == Some(Side::Broker)
     }
 
     /// Whether the client has ended the connection by itself, and its last byte has been read.

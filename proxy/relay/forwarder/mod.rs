@@ -59,6 +59,8 @@ pub(super) struct Forwarder<S: Socket> {
     awaits: Awaited,
     /// Whether the gate has decided on all input, and has asked for more. Asking it again would change nothing.
     is_caught_up: bool,
+    /// Whether the gate has been told that input is dropped.
+    is_discarding: bool,
     /// Bytes forwarded since the last [`Forwarder::take_carried`], without the gate's own.
     carried: u64,
 }
@@ -86,6 +88,7 @@ impl<S: Socket> Forwarder<S> {
             sink: Sink::new(),
             awaits: Awaited::Input,
             is_caught_up: false,
+            is_discarding: false,
             carried: 0,
         }
     }
@@ -409,7 +412,13 @@ impl<S: Socket> Forwarder<S> {
     }
 
     /// Gives up the current step, drops the input, and returns its length. The gate says how much of it is a loss.
+    #[inline]
     pub(super) fn discard(&mut self, gate: &mut dyn RelayGate) -> usize {
+        if self.is_discarding && self.core.run() == Run::Undecided && !self.source.has_input() {
+            return 0;
+        }
+        self.is_discarding = true;
+
         let from = self.core.from();
         let unfinished = self.core.abandon();
         let [input, ahead] = self.source.parts();
@@ -453,11 +462,8 @@ impl<S: Socket> Forwarder<S> {
 
     /// Whether [`Forwarder::gather`] may have anything to do. After whole messages, it has not.
     #[inline]
-    pub(super) fn may_gather(&self, sender: &mut S) -> bool {
-        !self.is_caught_up
-            || self.source.drops()
-            || self.source.gathers_until().is_some()
-            || sender.records().is_some_and(|it| it.unfinished() > 0)
+    pub(super) fn may_gather(&self) -> bool {
+        !self.is_caught_up || self.source.drops() || self.source.gathers_until().is_some()
     }
 
     /// Lets the rest of a frame gather in the sender's socket, if the connection `may_wait`. Returns when this needs

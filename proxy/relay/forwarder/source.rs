@@ -40,7 +40,7 @@ pub(in crate::relay) struct Source {
     sizes: BufferSizes,
     claim: Claim,
     /// Limits the buffer until the broker has accepted the client.
-    handshake: Option<Box<HandshakeMemory>>,
+    handshake: Option<HandshakeMemory>,
     read_mode: ReadMode,
     gathering: Gathering,
     /// Whether the socket was empty at the last [`Source::poll_receive`], and will wake the task for its next bytes.
@@ -118,7 +118,7 @@ impl Source {
     /// A client's source. Its buffer is limited until [`Source::accept`].
     pub(in crate::relay) fn with_memory(memory: HandshakeMemory) -> Self {
         Self {
-            handshake: Some(Box::new(memory)),
+            handshake: Some(memory),
             sizes: BufferSizes::towards(ReceiverKind::Broker),
             ..Self::default()
         }
@@ -340,7 +340,10 @@ impl Source {
             return Poll::Pending;
         }
 
-        if let Some(arrival) = self.poll_bypass(cx, need, socket, sink, receiver.as_deref(), shared)
+        let is_usual_head = matches!(need, Need::Input) && self.read_mode.peeks == 0;
+        if !is_usual_head
+            && let Some(arrival) =
+                self.poll_bypass(cx, need, socket, sink, receiver.as_deref(), shared)
         {
             return arrival;
         }

@@ -31,15 +31,15 @@ pub(super) struct BrokerEvidence {
 enum BrokerAnswer {
     #[default]
     Unknown,
-    Awaited(Box<BrokerLeg>),
+    Awaited(Arc<BrokerLeg>),
     /// By the broker with this address.
     Accepted(Arc<str>),
     Missing,
 }
 
 impl BrokerEvidence {
-    pub(super) fn await_answer(&mut self, leg: BrokerLeg) {
-        self.answer = BrokerAnswer::Awaited(Box::new(leg));
+    pub(super) fn await_answer(&mut self, leg: Arc<BrokerLeg>) {
+        self.answer = BrokerAnswer::Awaited(leg);
     }
 
     /// The address of the broker, once it has accepted the client.

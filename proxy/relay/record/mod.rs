@@ -177,11 +177,12 @@ impl ConnectionRecord {
 
     /// Adds the results of one turn: forwarded bytes, and the gate's counts and events.
     pub(super) fn add_turn(&mut self, meter: &Meter, carried: [u64; 2], gate: &mut dyn RelayGate) {
-        self.details.is_accepted = self.details.is_accepted || gate.info().is_accepted;
-        let mut events = Vec::new();
-        while let Some(event) = gate.poll_event() {
-            events.extend(self.apply_event(event, gate));
+        if !self.details.is_accepted && gate.login_phase() == Phase::Accepted {
+            self.details.is_accepted = gate.info().is_accepted;
         }
+        let events = gate
+            .poll_event()
+            .map(|first| self.apply_events(first, gate));
 
         let gate = &*gate;
         self.protocol.add_turn(meter);
@@ -209,13 +210,23 @@ impl ConnectionRecord {
             }
         }
 
+        let events = events.as_deref().unwrap_or_default();
         if !(events.is_empty() && self.unlogged.is_empty() && self.faults.is_empty()) {
-            self.log_turn(&events, gate);
+            self.log_turn(events, gate);
         }
     }
 
-    /// Records what the samples of this turn depend on. Returns the event if it still has to be logged.
+    /// Applies this event and the gate's further ones. Returns those that still have to be logged.
     #[cold]
+    fn apply_events(&mut self, first: GateEvent, gate: &mut dyn RelayGate) -> Vec<GateEvent> {
+        let mut events = Vec::from_iter(self.apply_event(first, gate));
+        while let Some(event) = gate.poll_event() {
+            events.extend(self.apply_event(event, gate));
+        }
+        events
+    }
+
+    /// Records what the samples of this turn depend on. Returns the event if it still has to be logged.
     fn apply_event(&mut self, event: GateEvent, gate: &dyn RelayGate) -> Option<GateEvent> {
         match event {
             GateEvent::Login(login) => {
@@ -318,7 +329,7 @@ impl ConnectionRecord {
         if ending.side == Some(Side::Broker)
             && matches!(reason, Reason::Closed | Reason::Reset)
             && !(first_bytes.broker.is_empty() || broker.lacks_answer())
-            && gate.info().phase == Phase::Claimed
+            && gate.login_phase() == Phase::Claimed
         {
             let notice = Notice::LoginRefused("connection closed without an answer".into());
             telemetry::report_notice(
@@ -373,7 +384,7 @@ impl ConnectionRecord {
     }
 
     /// Records how the client will be connected to its broker.
-    pub(super) fn await_answer(&mut self, leg: BrokerLeg) {
+    pub(super) fn await_answer(&mut self, leg: Arc<BrokerLeg>) {
         self.broker.await_answer(leg);
     }
 

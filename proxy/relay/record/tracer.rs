@@ -96,7 +96,7 @@ impl Tracer {
             return;
         };
         if !is_debugged(limits) && !traces_all() {
-            *self = match gate.info().phase {
+            *self = match gate.login_phase() {
                 Phase::Accepted => Self::Off,
                 Phase::Unidentified | Phase::Claimed => Self::BeforeLogin,
             };

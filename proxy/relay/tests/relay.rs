@@ -75,6 +75,6 @@ where
     )
     .await
     {
-        run_relay(establish(shared, started, &"broker")).await;
+        run_relay(establish(shared, started, "broker")).await;
     }
 }

@@ -57,10 +57,14 @@ impl EndHandler for Connection {
         self.guard.identity().client?;
         let password = self.client.as_ref()?.password_hash;
 
-        let mut hasher = DefaultHasher::new();
-        (password, self.guard.subject()).hash(&mut hasher);
+        let mut hash = password.unwrap_or(0);
+        if let Some(subject) = self.guard.subject() {
+            let mut hasher = DefaultHasher::new();
+            (hash, subject).hash(&mut hasher);
+            hash = hasher.finish() as u32;
+        }
         Some(Credentials {
-            hash: hasher.finish() as u32,
+            hash,
             are_complete: password.is_some(),
         })
     }
