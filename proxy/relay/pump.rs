@@ -298,6 +298,9 @@ impl<S: Socket> Pump<S> {
             return Poll::Ready(PumpEvent::TlsRefused(fault));
         }
         self.directions.end_turn();
+        let pacer = self.directions.pacer().as_deref();
+        self.closing
+            .set_client_behind(pacer.is_some_and(Pacer::is_behind));
         if self.closing.is_over() {
             return Poll::Pending;
         }
@@ -653,7 +656,6 @@ impl<S: Socket> Pump<S> {
             carried: from_client.carried(),
             has_carried_message: allowed + would_deny > 0,
             has_published,
-            is_behind: from_client.pacer().as_deref().is_some_and(Pacer::is_behind),
         }
     }
 

@@ -83,8 +83,6 @@ pub(in crate::relay) struct TurnFacts {
     pub(in crate::relay) has_carried_message: bool,
     /// Whether it has ever sent a message.
     pub(in crate::relay) has_published: bool,
-    /// Whether its last messages have waited for a rate.
-    pub(in crate::relay) is_behind: bool,
 }
 
 /// What takes a system call. A look asks only for what is due.
@@ -219,7 +217,7 @@ impl BrokerEnd {
         }
 
         // Directly, a client that leaves deliveries unread resets its broker. But a backlog has only just been sent.
-        let is_like_one_socket = closing.is_ended_by_client() && !turn.is_behind;
+        let is_like_one_socket = closing.is_ended_by_client() && !closing.is_client_behind;
         let may_lose = turn.has_published || look.gate.drop_facts().may_acknowledge;
         if may_lose && !is_like_one_socket {
             return None;

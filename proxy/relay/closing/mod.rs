@@ -33,6 +33,8 @@ pub(super) struct Closing {
     is_draining: bool,
     /// Whether a reload has denied the client.
     is_denied: bool,
+    /// Whether the client's last messages have waited for a rate.
+    is_client_behind: bool,
     /// The client's bytes that were discarded after its stream had ended.
     discarded: u64,
     /// The gate's count of settled deliveries at the first [`ClosingEvent::DeliveriesLost`].
@@ -126,7 +128,7 @@ pub(super) enum ClosingEvent {
     Flushed(Side),
     /// This many bytes of a side were dropped after its stream had ended.
     Discarded(Side, usize),
-    /// More than [`MAX_LOST_DELIVERIES`] bytes of the broker have been dropped.
+    /// The broker has lost too many bytes: see [`Closing::has_lost_too_much`].
     DeliveriesLost,
     /// sizegate has reset the client. Its earlier bytes may still be on their way to the broker.
     ClientDismissed,
@@ -346,6 +348,19 @@ impl Closing {
         self.sides.of(side).presence == PeerState::Unreachable
     }
 
+    #[inline]
+    pub(super) fn set_client_behind(&mut self, is_behind: bool) {
+        self.is_client_behind = is_behind;
+    }
+
+    /// Whether these dropped bytes of the broker call for [`ClosingEvent::DeliveriesLost`]. The close of a delayed
+    /// client follows its backlog, so even a broker that reads delivers for longer.
+    #[inline]
+    pub(super) fn has_lost_too_much(&self, dropped: u64) -> bool {
+        dropped > MAX_LOST_DELIVERIES
+            && (!self.is_client_behind || dropped > 2 * MAX_LOST_DELIVERIES)
+    }
+
     /// Whether the input of a side is read after its stream has ended. A peer that has left sends nothing new.
     pub(super) fn discards(&self, from: Side) -> bool {
         from == Side::Client || !self.is_broker_stopped || self.has_left(from)
@@ -547,4 +562,4 @@ const DRAINED: Ending = Ending {
 const MAX_DISCARDED: u64 = 64 << 20;
 /// The lost bytes of deliveries after which the broker is no longer read. A broker that reads usually sends fewer
 /// before it answers the close. Its send buffer grows while these are read, so it loses up to twice as many.
-pub(super) const MAX_LOST_DELIVERIES: u64 = 512 << 10;
+const MAX_LOST_DELIVERIES: u64 = 512 << 10;

@@ -45,7 +45,7 @@ use self::sink::Sink;
 pub(super) use self::source::Source;
 use self::source::{Arrival, Need, at_most};
 use super::buffers::LARGE;
-use super::closing::{ClosingEvent, MAX_LOST_DELIVERIES, StreamState};
+use super::closing::{ClosingEvent, StreamState};
 use super::record::InFlight;
 use crate::memory::Memory;
 use crate::transport::Socket;
@@ -110,7 +110,7 @@ impl<S: Socket> Forwarder<S> {
             if round.closing.is_unreachable(to) {
                 self.sink.close();
             }
-            if self.sink.dropped() > MAX_LOST_DELIVERIES && from == Side::Broker {
+            if round.closing.has_lost_too_much(self.sink.dropped()) && from == Side::Broker {
                 round.report(ClosingEvent::DeliveriesLost);
             }
 

@@ -55,6 +55,7 @@ fn each_end_takes_the_step_of_the_diagram() {
 /// Looks every 10 ms, for twice `--linger`.
 fn first_step(events: &[ClosingEvent], words: &str) -> Option<(LingerStep, u64)> {
     let mut closing = after(FixedGate::MQTT, events);
+    closing.set_client_behind(words.contains("behind"));
     let start = Instant::now();
     (0..10_000).step_by(10).find_map(|millis| {
         let dropped = match words.contains("losing") {
@@ -67,7 +68,6 @@ fn first_step(events: &[ClosingEvent], words: &str) -> Option<(LingerStep, u64)>
             received: dropped,
             dropped,
             has_published: words.contains("publisher"),
-            is_behind: words.contains("behind"),
             ..TurnFacts::default()
         };
 

@@ -119,7 +119,8 @@ async fn a_pausing_broker_gets_the_backlog_of_a_delayed_client_that_has_died() {
         let last = play.publish(2 * SMALL_SIZE).await;
         play.line.broker.reads = false;
         play.end().await;
-        play.flood(LINGER / 2).await;
+        let read = play.flood(LINGER / 2).await;
+        assert!(read > 1 << 20, "{case:?}: stopped after {read} bytes");
 
         play.line.broker.reads = true;
         play.line.run(TICK).await;
