@@ -31,7 +31,6 @@ const SITES: [(&str, Protocol, Access); 6] = [
 pub(crate) fn print(text: &str) {
     network::create();
     shape(&std::env::var("RATE").unwrap_or("20mbit".into()));
-    let sizes = std::env::var("KB").unwrap_or("30,100,1000".into());
     let mut names = vec![NAMES[0], NAMES[2], NAMES[3]];
     names.extend(std::env::var_os(EARLIER).map(|_| EARLIER));
     println!(
@@ -41,6 +40,12 @@ pub(crate) fn print(text: &str) {
     println!("| --- |{}", " ---: |".repeat(names.len() + 2));
 
     for (title, protocol, access) in SITES {
+        let usual_sizes = match access {
+            // mosquitto's own WebSocket needs too long for larger ones.
+            Access::WebSocket => "30",
+            _ => "30,100,1000",
+        };
+        let sizes = std::env::var("KB").unwrap_or(usual_sizes.into());
         let mut site = None;
         for kilobytes in sizes.split(',') {
             let title = format!("{title}, {kilobytes} kB");
