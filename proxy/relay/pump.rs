@@ -187,6 +187,7 @@ impl<S: Socket> Pump<S> {
     }
 
     /// Records the end of the connection.
+    #[expect(clippy::boxed_local, reason = "unboxing would copy the whole pump")]
     pub(super) fn close(mut self: Box<Self>) {
         debug_assert!(self.closing.is_over());
         self.record
