@@ -270,14 +270,13 @@ impl Pacer {
             }
         }
         findings.has_left && self.tenant.throttle().allow_overdraft(Overdraft::All)
-            || findings.has_cancelled
-                && self.tenant.throttle().allow_overdraft(Overdraft::ReadAhead)
+            || findings.has_cancelled && self.tenant.throttle().allow_overdraft(Overdraft::Cancel)
             || findings.has_overtaken
     }
 
     /// Lets the waiting messages pass as debt, because a takeover would lose them. Returns whether they pass now.
     pub(in crate::relay) fn release_backlog(&mut self) -> bool {
-        self.tenant.throttle().allow_overdraft(Overdraft::ReadAhead)
+        self.tenant.throttle().allow_overdraft(Overdraft::Takeover)
     }
 
     /// Records that the next bytes have to come from the socket.

@@ -30,6 +30,8 @@ struct LoopVisit {
     since: Nanos,
     /// The bytes or messages that it has taken from the allowance.
     taken: u64,
+    /// Whether it has added to the debt. Otherwise it has only shared the loop's address.
+    has_overdrawn: bool,
 }
 
 /// What one message has cost.
@@ -66,9 +68,11 @@ impl Rate {
         let debts = &self.usage.debts;
         self.debt = debts.of(self.keys);
         let since = self.usage.now();
-        self.in_loop = debts
-            .is_loop(self.keys, since)
-            .then_some(LoopVisit { since, taken: 0 });
+        self.in_loop = debts.is_loop(self.keys, since).then_some(LoopVisit {
+            since,
+            taken: 0,
+            has_overdrawn: false,
+        });
     }
 
     /// After a reload, keeps the debt if the rule is unchanged.
@@ -130,6 +134,17 @@ impl Rate {
         let add = |debt: &mut Debt| debt.add(time, &self.bucket, now);
         self.last.owed += add(&mut self.debt);
         self.usage.debts.change(self.keys, now, add);
+        if let Some(visit) = &mut self.in_loop {
+            visit.has_overdrawn = true;
+        }
+    }
+
+    /// Charges a backlog that a cancel has released. Its client stays, and each of a pool's debts may be small, so the
+    /// allowance keeps their sum.
+    pub(super) fn charge_cancelled(&mut self, now: Nanos, amount: u64) {
+        let excess = amount.saturating_sub(self.credit(now));
+        self.charge_backlog(now, amount);
+        self.bucket.overdraw(now, self.bucket.time(excess));
     }
 
     /// Lets the latest message hold the client's logins, but delay no other message.
@@ -151,7 +166,8 @@ impl Drop for Rate {
     /// The allowance refills while a loop's logins are held. Using both would let it send at twice its rate.
     /// A lasting connection is no burst, and adds only what it has taken beyond the rate.
     fn drop(&mut self) {
-        if let Some(LoopVisit { since, taken }) = self.in_loop {
+        let burst = self.in_loop.filter(|visit| visit.has_overdrawn);
+        if let Some(LoopVisit { since, taken, .. }) = burst {
             let now = self.usage.now();
             let earned = Some(now - since).filter(|lasted| *lasted > LONGEST_BURST);
             let time = self.bucket.time(taken).saturating_sub(earned.unwrap_or(0));

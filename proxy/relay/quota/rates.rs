@@ -86,6 +86,11 @@ impl Rates {
         self.rates.iter().any(|rate| rate.debt().is_large(now))
     }
 
+    /// See [`Bucket::is_overdrawn`](crate::quotas::Bucket::is_overdrawn).
+    pub(super) fn is_overdrawn(&self, now: Nanos) -> bool {
+        self.rates.iter().any(|rate| rate.bucket.is_overdrawn(now))
+    }
+
     /// The debt for which the next message waits, if that is the reason.
     pub(super) fn delaying_debt(&self, now: Nanos) -> Option<OpenDebt> {
         let rate = self.rates.iter().find(|rate| rate.debt_ready_at() > now)?;

@@ -26,6 +26,8 @@ pub(in crate::relay) struct Throttle {
     mode: Mode,
     rates: Rates,
     overdraft: Overdraft,
+    /// Whether it has had an [`Overdraft::Cancel`].
+    has_cancelled: bool,
     /// Whether the delay of the next message has been reported.
     is_reported: bool,
     /// In a dry run: the backlog in bytes that the burst of the latest forecast would hold.
@@ -36,8 +38,10 @@ pub(in crate::relay) struct Throttle {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::relay) enum Overdraft {
     None,
-    /// Those that were read ahead, because the cancel of a consumer or the client's next login waits behind them.
-    ReadAhead,
+    /// Those that were read ahead, because the cancel of a consumer waits behind them.
+    Cancel,
+    /// Those that were read ahead, because the client's next login would make the broker drop them.
+    Takeover,
     /// All further ones, because the connection ends.
     All,
 }
@@ -49,6 +53,7 @@ impl Throttle {
             mode,
             rates: Rates::default(),
             overdraft: Overdraft::None,
+            has_cancelled: false,
             is_reported: false,
             forecast: 0,
         }
@@ -138,8 +143,11 @@ impl Throttle {
         }
         let charge = match self.mode {
             Mode::DryRun => Rate::charge_dry,
-            Mode::Enforce if self.has_overdraft() => Rate::charge_backlog,
-            Mode::Enforce => Rate::charge,
+            Mode::Enforce => match self.overdraft {
+                Overdraft::None => Rate::charge,
+                Overdraft::Cancel => Rate::charge_cancelled,
+                Overdraft::Takeover | Overdraft::All => Rate::charge_backlog,
+            },
         };
         let (amount, now) = (Amount { messages, bytes }, self.now());
         self.rates
@@ -155,22 +163,31 @@ impl Throttle {
     /// Begins an overdraft. Returns whether more messages pass at once than before.
     pub(in crate::relay) fn allow_overdraft(&mut self, overdraft: Overdraft) -> bool {
         let lets_more_pass = match (self.overdraft, overdraft) {
-            (Overdraft::None | Overdraft::ReadAhead, Overdraft::All) => true,
-            // Cancelling a consumer again and again would otherwise be a way around the rate.
-            (Overdraft::None, Overdraft::ReadAhead) => !self.rates.has_large_debt(self.now()),
+            (current, Overdraft::All) => current != Overdraft::All,
+            (Overdraft::None, Overdraft::Cancel) => self.may_cancel(),
+            (Overdraft::None, Overdraft::Takeover) => !self.rates.has_large_debt(self.now()),
             _ => false,
         };
         if lets_more_pass {
             self.rates.stand_back();
             self.overdraft = overdraft;
+            self.has_cancelled |= overdraft == Overdraft::Cancel;
         }
         lets_more_pass
     }
 
-    /// Ends [`Overdraft::ReadAhead`].
+    /// Cancelling a consumer after each job must not be a way around the rate, neither for one client nor for a pool.
+    /// But a worker that stops cancels only once, and should not wait because of the others.
+    fn may_cancel(&self) -> bool {
+        let now = self.now();
+        let is_used_up = self.has_cancelled && self.rates.is_overdrawn(now);
+        !is_used_up && !self.rates.has_large_debt(now)
+    }
+
+    /// Ends an overdraft for the messages that were read ahead.
     #[inline]
     pub(in crate::relay) fn slow_down(&mut self) {
-        if self.overdraft == Overdraft::ReadAhead {
+        if self.overdraft != Overdraft::All {
             self.overdraft = Overdraft::None;
         }
     }

@@ -1,7 +1,9 @@
 //! Who pays for a backlog that has passed at once. All clients here share one rate, one user and one address.
 
 use gate::policy::QuotaKind;
+use peers::amqp091::words;
 use support::mqtt::{Connect, Version};
+use tokio::task::JoinSet;
 
 use super::*;
 
@@ -83,6 +85,81 @@ async fn a_client_that_keeps_the_rate_adds_nothing_to_a_loop_when_it_leaves() {
     assert!(start.elapsed() < SECOND / 2, "{:?}", start.elapsed());
 }
 
+/// Its address has a loop's debt, but too little to hold logins.
+#[tokio::test(start_paused = true)]
+async fn brief_clients_without_a_backlog_do_not_keep_the_debt_of_their_address_alive() {
+    let shared = with_rate(QuotaKind::Messages, 10, SECOND, Mode::Enforce);
+    for minute in 0..5 {
+        burst(&shared, "first-job", 300).await;
+        burst(&shared, "second-job", 200).await;
+
+        let start = Instant::now();
+        for number in 0..60 {
+            sleep(SECOND).await;
+            let mut request = log_in_as(&shared, &format!("web-{number}")).await;
+            for _ in 0..9 {
+                publish(&mut request).await;
+            }
+            let (bench, broker) = request;
+            drop((bench.client, broker));
+            bench.relay.await.unwrap();
+        }
+        assert_eq!(start.elapsed().as_secs(), 60, "in minute {minute}");
+    }
+}
+
+/// Each worker alone is slower than the rate, so its own debt stays small.
+#[tokio::test(start_paused = true)]
+async fn a_pool_that_cancels_after_each_job_keeps_the_rate_and_holds_no_login() {
+    const TIME: u32 = 600;
+    let shared = with_rate(QuotaKind::Messages, 5, SECOND, Mode::Enforce);
+    let start = Instant::now();
+    let mut pool = JoinSet::new();
+    for _ in 0..12 {
+        let mut worker = amqp_worker(&shared).await;
+        pool.spawn(async move {
+            let mut jobs = 0;
+            while start.elapsed() < TIME * SECOND {
+                sleep(SECOND / 2).await;
+                publish_and_cancel(&mut worker, 1).await;
+                jobs += 1;
+            }
+            jobs
+        });
+    }
+
+    while start.elapsed() < TIME * SECOND {
+        sleep(SECOND).await;
+        let login = Instant::now();
+        amqp_worker(&shared).await;
+        assert_eq!(login.elapsed(), Duration::ZERO, "{:?}", start.elapsed());
+    }
+
+    // The pool may be a minute ahead, and each worker finishes its last job.
+    let jobs: u32 = pool.join_all().await.into_iter().sum();
+    assert!((5 * TIME..=5 * (TIME + 65)).contains(&jobs), "{jobs}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_first_cancel_of_a_worker_never_waits_for_the_cancels_of_others() {
+    let shared = with_rate(QuotaKind::Messages, 5, SECOND, Mode::Enforce);
+    let mut workers = Vec::new();
+    for _ in 0..12 {
+        workers.push(amqp_worker(&shared).await);
+    }
+
+    let start = Instant::now();
+    for worker in &mut workers {
+        publish_and_cancel(worker, 50).await;
+    }
+    assert_eq!(start.elapsed(), Duration::ZERO);
+
+    // An unused allowance makes up for them, so a second cancel passes again.
+    sleep(70 * SECOND).await;
+    publish_and_cancel(&mut workers[0], 50).await;
+    assert_eq!(start.elapsed(), 70 * SECOND);
+}
+
 /// One client may be ahead of its rate by a minute and a burst. A burst of any size counts for at most two minutes.
 #[tokio::test(start_paused = true)]
 async fn a_loop_of_bursts_gains_nothing_by_new_ids() {
@@ -140,6 +217,23 @@ async fn log_in_as(shared: &Arc<Relay>, id: &str) -> (Bench, DuplexStream) {
     let connect = Connect::new(Version::V311, id).encode();
     let bench = Setting::default().join(Arc::clone(shared));
     bench.connected(&connect, CONNACK_V311).await
+}
+
+/// An AMQP 0-9-1 client without a connection name, and the broker's end.
+async fn amqp_worker(shared: &Arc<Relay>) -> (Bench, DuplexStream) {
+    let bench = Setting::default().join(Arc::clone(shared));
+    protocols::TestProtocol::amqp091().greet(bench).await
+}
+
+/// Waits until the messages and the cancel behind them have reached the broker.
+async fn publish_and_cancel((bench, broker): &mut (Bench, DuplexStream), messages: usize) {
+    let frames = [
+        words::publish(10).repeat(messages),
+        words::cancel(1, "c", false),
+    ];
+    let frames = frames.concat();
+    bench.client.write_all(&frames).await.unwrap();
+    expect(broker, &frames).await;
 }
 
 /// Waits until one message has reached the broker.
