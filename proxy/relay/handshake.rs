@@ -14,7 +14,7 @@ use tokio::time::{Instant, Sleep, sleep_until};
 use tokio_util::sync::PollSemaphore;
 
 use super::time_share::Ticket;
-use crate::pending::UnidentifiedSlot;
+use crate::pending::{LARGE_BUFFERS, UnidentifiedSlot};
 
 /// The time limit and the slot of a client that the broker has not accepted.
 #[derive(Debug)]
@@ -177,6 +177,11 @@ impl HandshakeMemory {
             large.permit = ready!(large.request.poll_acquire(cx));
         }
         Poll::Ready(usize::MAX)
+    }
+
+    /// Whether it has a large buffer, and fewer than half of them are free.
+    pub(super) fn has_scarce_buffer(&self) -> bool {
+        self.large_buffer.is_some() && self.pool.available_permits() < LARGE_BUFFERS / 2
     }
 
     /// Returns the large buffer to the pool if `held` bytes fit into a small one.

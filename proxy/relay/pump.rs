@@ -563,6 +563,17 @@ impl<S: Socket> Pump<S> {
         let is_denied = pacer.as_deref().is_some_and(Pacer::is_denied);
         handshake.set_denied(is_denied);
 
+        // Other logins with a long token would wait for that buffer.
+        if is_denied
+            && self
+                .directions
+                .of(Side::Client)
+                .source()
+                .has_scarce_buffer()
+        {
+            return self.handle(ClosingEvent::HandshakeFailed(DENIED));
+        }
+
         if let Poll::Ready(ending) = handshake.poll(cx) {
             // A denied client that makes room is no sign of a shortage.
             if is_denied {

@@ -1,6 +1,7 @@
 //! `--deny` stops one client, and no other.
 
 use peers::amqp091::words;
+use serde_json::Value;
 
 use crate::quotas::{counts, messages, named, with_file};
 use crate::support::mqtt::{Connect, PINGREQ, Version};
@@ -148,6 +149,37 @@ fn denied_logins_take_no_place_and_do_not_reach_an_mqtt_broker() {
     assert_eq!(lines(&conversation, "ceiling exceeded"), 0);
 }
 
+/// A login of more than 4 KiB needs one of 64 large buffers until the broker has accepted it.
+#[test]
+fn denied_logins_with_long_tokens_leave_buffers_for_the_others() {
+    let (conversation, _reload) = with_file("--deny client:rogue", &["--connect-timeout=1h"]);
+    let token = "t".repeat(5_000);
+    let login = |id| Connect {
+        user: Some("device"),
+        password: Some(&token),
+        ..Connect::new(Version::V311, id)
+    };
+    let mut denied = Vec::new();
+    for count in 1..=70 {
+        let mut client = conversation.connect();
+        client.send(login("rogue").encode());
+        counts(&conversation, "denied", count);
+        denied.push(client);
+    }
+
+    // All of them need their buffers at the same time.
+    let healthy = (0..32).map(|_| {
+        let mut client = conversation.connect();
+        client.send(&login("healthy").encode()[..4_500]);
+        client
+    });
+    let mut healthy = Vec::from_iter(healthy);
+    let last = healthy.last_mut().unwrap();
+    last.send(&login("healthy").encode()[4_500..]);
+    let mut broker = conversation.broker.accept();
+    broker.expect(login("healthy").encode(), "the login of another client");
+}
+
 #[test]
 fn a_dry_run_only_reports_a_denied_client_and_says_so() {
     for protocol in PROTOCOLS {
@@ -250,6 +282,12 @@ fn the_commands_know_denied_clients() {
     counts(&conversation, "delayed", 1);
     let (_, top) = run(&["top", "--once"]);
     assert!(top.contains("1msg/1h; 19.6Ki waiting"), "{top}");
+    let report: Value = serde_json::from_str(&run(&["top", "--json"]).1).unwrap();
+    let delayed = &report["problems"][0];
+    assert_eq!(delayed["text"], "--rate client:c=1msg/1h");
+    assert_eq!(delayed["waiting_bytes"], messages("mqtt", 1..2).len());
+    let detail = &report["attention"][0]["detail"];
+    assert_eq!(detail, "--rate client:c=1msg/1h; 19.6Ki waiting");
 
     let rules = "--deny client:idle\n--deny client:typo\n--connections user:u=0\n";
     std::fs::write(folder.path().join("new"), rules).unwrap();

@@ -124,6 +124,12 @@ impl Source {
         }
     }
 
+    /// See [`HandshakeMemory::has_scarce_buffer`].
+    pub(in crate::relay) fn has_scarce_buffer(&self) -> bool {
+        let memory = self.handshake.as_ref();
+        memory.is_some_and(HandshakeMemory::has_scarce_buffer)
+    }
+
     /// Removes that limit; returns whether there was one.
     pub(in crate::relay) fn accept(&mut self) -> bool {
         self.handshake.take().is_some()
