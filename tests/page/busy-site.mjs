@@ -72,6 +72,7 @@ export function busySite() {
     problems: [
       { kind: "client unresponsive", client: "sensor", peer: sensor.from, text: "no answer to a probe", count: 2, age_seconds: 300 },
       { kind: "TLS failed", client: null, peer: "10.7.7.7", text: "unknown certificate authority", count: 9, age_seconds: 20 },
+      { kind: "client delayed", client: "meter", peer: "10.7.7.8", text: "--rate 20msg/s", waiting_bytes: 2048, count: 1, age_seconds: 20 },
     ],
     attention: [
       { ...overDefault, name: "orders", summary: "45 refused", count: 45, age_seconds: 180, size: 1.5 * MI,

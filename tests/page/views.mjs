@@ -69,8 +69,8 @@ pageTest("traffic, refusals and problems have tabs", async (visit, page) => {
   await page.click("#tabs >> text=Refusals 46");
   await visit.has("main", "orders 45 refused 3 min ago", "14 more messages not listed",
     "orders orders-0777 3 min ago 1 1.5 MiB 1 MiB events/order.0 --max-message-size refused; same message again? shop 10.0.2.1");
-  await page.click("#tabs >> text=Problems 2");
-  await visit.has("tr", "client unresponsive 5 min ago 2 no answer to a probe sensor 10.0.4.1");
+  await page.click("#tabs >> text=Problems 3");
+  await visit.has("tr", "client unresponsive 5 min ago 2 no answer to a probe sensor 10.0.4.1", "--rate 20msg/s; 2 KiB waiting");
 });
 
 pageTest("the rules have plain words, and limits keep their units", async visit => {

@@ -15,7 +15,6 @@ use crate::tools::shared::draft::size_text;
 use crate::tools::shared::observed::{Observed, Oversized};
 use crate::tools::shared::report::{FullReport, RuleReport, VolumeReport};
 use crate::tools::shared::state_caveats;
-use crate::tools::shared::text::bytes;
 use crate::tools::snapshot;
 use crate::traffic::ProblemReport;
 
@@ -127,8 +126,7 @@ impl Facts {
             problems.extend((!rules.excuses(&conflict)).then(|| conflict.problem(age)));
         }
         problems.extend(brokers.cuts().repeated().iter().map(RepeatedCut::problem));
-        let of_clients = self.services.traffic.problems().report().into_iter();
-        problems.extend(of_clients.map(with_waiting_bytes));
+        problems.extend(self.services.traffic.problems().report());
         problems
     }
 
@@ -197,14 +195,6 @@ impl Facts {
         let unlisted = all.saturating_sub(rules.len());
         (rules, unlisted)
     }
-}
-
-/// Adds the backlog of a delayed client to the text of its problem, so that each view shows it.
-fn with_waiting_bytes(mut problem: ProblemReport) -> ProblemReport {
-    if let Some(waiting) = problem.waiting_bytes {
-        problem.text += &format!("; {} waiting", bytes(waiting));
-    }
-    problem
 }
 
 /// The amount of a quota as it would be typed, such as `20msg/s`.

@@ -183,6 +183,14 @@ pub(crate) fn exact_limit(limit: u64) -> String {
         .unwrap_or_default()
 }
 
+/// The text of a problem, with the bytes that wait for a rate. Scripts compare that text, so only the views add them.
+pub(crate) fn with_backlog(text: &str, waiting_bytes: Option<u64>) -> String {
+    match waiting_bytes {
+        Some(waiting) => format!("{text}; {} waiting", bytes(waiting)),
+        None => text.to_owned(),
+    }
+}
+
 pub(crate) fn count(number: u64) -> String {
     scaled(number, 1000, &["", "k", "M", "G", "T", "P", "E"])
 }

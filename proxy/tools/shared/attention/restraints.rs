@@ -4,7 +4,7 @@
 
 use super::Attention;
 use crate::tools::shared::links::linked;
-use crate::tools::shared::text::bytes;
+use crate::tools::shared::text::with_backlog;
 use crate::traffic::ProblemReport;
 
 /// What the problems of one finding have in common.
@@ -34,20 +34,21 @@ pub(super) fn describe(finding: &mut Attention, rule: &str, all: &[ProblemReport
         return;
     };
 
-    let mut detail = vec![rule.to_owned()];
-    let waiting: u64 = problems.clone().filter_map(|it| it.waiting_bytes).sum();
-    if waiting > 0 {
-        detail.push(format!("{} waiting", bytes(waiting)));
-    }
+    // A single problem has more to say, such as the burst that a dry run proposes.
+    let text = match finding.problems.len() {
+        1 => &finding.detail,
+        _ => rule,
+    };
+    let waiting = problems.clone().filter_map(|it| it.waiting_bytes);
+    finding.detail = with_backlog(text, waiting.reduce(u64::saturating_add));
     let further = Vec::from_iter(kinds);
     if !further.is_empty() {
-        detail.push(format!("also {}", further.join(", ")));
+        finding.detail += &format!("; also {}", further.join(", "));
     }
 
-    // A single problem has more to say, such as the burst that a dry run proposes.
-    if finding.problems.len() > 1 {
-        finding.detail = detail.join("; ");
-    }
+    // A login that was held and then closed has two problems, but was held only once.
+    let counts = problems.filter(|it| it.kind == first).map(|it| it.count);
+    finding.count = counts.fold(0, u64::saturating_add);
     finding.summary = first.to_owned();
     if let Some(selectors) = rule.strip_prefix("--deny ") {
         finding.name = selectors.to_owned();

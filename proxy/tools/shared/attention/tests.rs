@@ -142,6 +142,7 @@ fn the_problems_of_one_rate_are_one_row() {
         ("client held", "--rate user:a=1msg/s; a debt"),
         ("connection ended while delayed", "--rate user:a=1msg/s"),
         ("client delayed", "--rate user:a=1msg/s"),
+        ("client delayed", "--rate user:a=1msg/s"),
         ("read-ahead full", "--rate user:a=1msg/s"),
     ] {
         site.add_problem(ProblemKind::Quota(kind), "a", text);
@@ -155,4 +156,6 @@ fn the_problems_of_one_rate_are_one_row() {
             "b: client held: --connections 1",
         ]
     );
+    let counts = site.report().attention.into_iter().map(|it| it.count);
+    assert_eq!(Vec::from_iter(counts), [2, 1], "each counts its first kind");
 }

@@ -8,7 +8,7 @@ import { card, note, quiet, render, tag, titled } from "./dom.js";
 import { nothing } from "./filter.js";
 import { table } from "./table.js";
 import { nameLink } from "./view.js";
-import { counted, period } from "./words.js";
+import { bytes, counted, period } from "./words.js";
 
 /**
  * @param {Report} report
@@ -81,6 +81,9 @@ function resultOf(row) {
   return `${subject}refused${row.is_repeated ? "; same message again?" : ""}`;
 }
 
+/** @type {(problem: Problem) => string} */
+const problemDetail = ({ text, waiting_bytes: waiting }) => waiting ? `${text}; ${bytes(waiting)} waiting` : text;
+
 /** @type {(report: Report, label: string, rows: Problem[], most?: number) => Content} */
 export const problemTable = (report, label, rows, most) => table({
   label,
@@ -90,7 +93,7 @@ export const problemTable = (report, label, rows, most) => table({
     { heading: "Problem", meaning: "Most problems are also in the log, with this text as their message.", value: row => row.kind, layout: "prose" },
     WHEN,
     { heading: "Count", meaning: "How often it happened.", value: row => row.count },
-    { heading: "Detail", meaning: "The error, the rule or the address.", value: row => row.text, layout: "prose" },
+    { heading: "Detail", meaning: "The error, the rule or the address.", value: problemDetail, layout: "prose" },
     {
       heading: "Client",
       meaning: "The user or else the client id, if the broker has accepted the client.",

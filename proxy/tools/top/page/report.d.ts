@@ -143,6 +143,7 @@ export interface Problem {
   vhost?: string;
   peer: string | null;
   text: string;
+  waiting_bytes?: number;
   count: number;
   age_seconds: number;
 }

@@ -9,7 +9,7 @@ use crate::cli::counted;
 use crate::tools::shared::attention::{Attention, RowIndex};
 use crate::tools::shared::links::{indexes, is_row_of, linked};
 use crate::tools::shared::report::{Count, GroupDirection, GroupReport, RuleReport};
-use crate::tools::shared::text::{Heading, age, bytes, count, exact_limit};
+use crate::tools::shared::text::{Heading, age, bytes, count, exact_limit, with_backlog};
 use crate::tools::shared::timeline::SlotReport;
 use crate::tools::top::columns::{FROM, USERS, VHOST, WHO};
 use crate::tools::top::query::{Measure, Span};
@@ -292,7 +292,7 @@ impl Details<'_> {
                 "{} ({}): {}",
                 it.kind,
                 joined(circumstances.iter().flatten()),
-                it.text
+                with_backlog(&it.text, it.waiting_bytes)
             );
             self.sheet
                 .field(&format!("{} ago", age(it.age_seconds)), &text);

@@ -3,7 +3,7 @@
 use super::{Listing, Row, Scope, Subject, Tone};
 use crate::tools::shared::attention::{Concern, Severity};
 use crate::tools::shared::report::OversizedReport;
-use crate::tools::shared::text::{age, bytes, count};
+use crate::tools::shared::text::{age, bytes, count, with_backlog};
 use crate::tools::top::columns::*;
 use crate::tools::top::query::Span;
 
@@ -96,7 +96,7 @@ pub(crate) fn problems<'a>(scope: &Scope<'a>) -> Listing<'a> {
         let cells = [
             (CLIENT, client.join(" ")),
             (PROBLEM, problem.kind.clone()),
-            (DETAIL, problem.text.clone()),
+            (DETAIL, with_backlog(&problem.text, problem.waiting_bytes)),
             (COUNT, count(problem.count)),
             (AGO, age(problem.age_seconds)),
         ];
