@@ -35,6 +35,8 @@ struct Track {
     ended: VecDeque<Slot>,
     /// The uptime at the beginning of the current slot.
     began: Duration,
+    /// The uptime when the latest second ended; `began <= ticked`.
+    ticked: Duration,
     /// The messages before the current slot.
     before: Reading,
 }
@@ -111,9 +113,17 @@ impl Timeline {
         for period in Period::ALL {
             let track = self.tracks.of_mut(period);
             let began = uptime.saturating_sub(clock.part_of(slot_length(period), uptime));
-            if began > track.began {
+
+            // Setting the clock can move a minute's start into the past. The messages since then are in the current
+            // slot already, so that slot lasts until the next minute.
+            let has_ended = began > track.ticked;
+            if has_ended {
                 let ending = track.current_slot(period, clock, all, end_slot(period));
                 track.begin(period, ending, began, all);
+            }
+            track.ticked = uptime;
+
+            if has_ended {
                 self.fit_names();
             }
         }
@@ -192,9 +202,10 @@ impl Track {
         };
 
         let whole = slot_length(period);
+        let ends = self.ticked + (whole - clock.part_of(whole, self.ticked));
         Slot {
             began: self.began,
-            length: whole - clock.part_of(whole, self.began),
+            length: ends - self.began,
             totals: ByDirection {
                 sent: tally(sent - sent_before),
                 received: tally(received - received_before),

@@ -144,6 +144,26 @@ async fn seconds_and_slots_follow_a_clock_that_is_set() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn setting_the_clock_changes_the_rate_of_no_slot() {
+    for step in [-3_601, -45, -2, 2, 30, 86_401] {
+        let mut site = TestSite::new("");
+        site.set_time(1_800_000_000);
+        for second in 0..160 {
+            if second == 99 {
+                site.set_time(1_800_000_099_u64.saturating_add_signed(step));
+            }
+            site.send("u", "c", "t", 100);
+            site.skip(1).await;
+        }
+
+        let Latest { hour, day } = site.report().timeline.unwrap();
+        for slot in hour.iter().chain(&day) {
+            assert_eq!(slot.sent.messages, slot.seconds, "{step}: {slot:?}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn rates_cover_the_last_ten_seconds() {
     let mut site = TestSite::new("");
     for (count, seconds) in [(3, 2), (50, 10), (0, 10)] {
