@@ -108,6 +108,8 @@ impl Folder {
         let is_same_folder = locked
             .is_ok_and(|locked| (locked.dev(), locked.ino()) == (current.dev(), current.ino()));
         if !is_same_folder {
+            // The locked file may have been moved to the new folder, where it would keep this process out.
+            self.lock.release_file();
             self.lock = Lock::take(&self.path)?;
         }
 
@@ -160,24 +162,25 @@ impl Lock {
         // Some network file systems have no locks. The comparison before each save still finds a second process.
         let is_taken =
             |it| flock(it, FlockOperation::NonBlockingLockExclusive) == Err(Errno::WOULDBLOCK);
-        let is_in_use = lock.handles().any(is_taken);
+        let is_in_use = [&lock.folder].into_iter().chain(&lock.file).any(is_taken);
         match is_in_use {
             true => Err(StateError::InUse),
             false => Ok(lock),
         }
     }
 
-    fn handles(&self) -> impl Iterator<Item = &File> {
-        [&self.folder].into_iter().chain(&self.file)
+    fn release_file(&mut self) {
+        if let Some(file) = self.file.take() {
+            _ = flock(file, FlockOperation::Unlock);
+        }
     }
 }
 
 impl Drop for Lock {
     /// Closing is not enough in an embedding program, where a child process may have a copy of the handle.
     fn drop(&mut self) {
-        for handle in self.handles() {
-            _ = flock(handle, FlockOperation::Unlock);
-        }
+        self.release_file();
+        _ = flock(&self.folder, FlockOperation::Unlock);
     }
 }
 

@@ -193,6 +193,27 @@ fn either_lock_keeps_a_second_process_out() {
 }
 
 #[test]
+fn the_files_can_be_moved_to_a_new_folder_of_the_same_name() {
+    let parent = tempdir().unwrap();
+    let [folder, old] = ["state", "old"].map(|name| parent.path().join(name));
+    fs::create_dir(&folder).unwrap();
+    let mut start = Start::after("monthly", &folder);
+    start.save().unwrap();
+
+    fs::rename(&folder, &old).unwrap();
+    fs::create_dir(&folder).unwrap();
+    for name in [FILE, LOCK] {
+        fs::rename(old.join(name), folder.join(name)).unwrap();
+    }
+    start.node.send("user", "id", "yearly", 9_000_000);
+    start.save().unwrap();
+    assert!(stored(&folder).contains("yearly"));
+
+    let lock = fs::File::open(folder.join(LOCK)).unwrap();
+    flock(&lock, FlockOperation::NonBlockingLockExclusive).unwrap_err();
+}
+
+#[test]
 fn a_folder_that_cannot_be_synchronized_is_no_failure() {
     // This answers with EINVAL, as some network file systems do for a folder.
     let handle = fs::File::open("/dev/null").unwrap();
