@@ -46,8 +46,8 @@ pub(super) fn read_clients(
         if let Some(expected) = selectors.find_map(|it| expected(flag, it, groups)) {
             return Err(Problem::new(flag, text, expected));
         }
-        if ends_with_size(text) {
-            let hint = "the size is read as part of the name; remove it";
+        if ends_with_amount(text) {
+            let hint = "the size or rate is read as part of the name; remove it";
             warnings.push(Warning::rule(&rule.limit().rule, hint.to_owned()));
         }
         Ok(ClientRule::like(&rule, ()))
@@ -71,11 +71,23 @@ fn expected(flag: &str, selector: &Selector, groups: &[Group]) -> Option<&'stati
     }
 }
 
-fn ends_with_size(text: &str) -> bool {
-    text.rsplit_once('=').is_some_and(|(start, size)| {
-        // An attribute of a subject may be a number.
-        !start.ends_with(char::is_uppercase) && size.parse::<ByteSize>().is_ok()
-    })
+/// Whether a rule still has the end of the `--limit`, `--rate` or `--connections` from which it was copied.
+fn ends_with_amount(text: &str) -> bool {
+    let Some((start, value)) = text.rsplit_once('=') else {
+        return false;
+    };
+
+    // An attribute of a subject may be a number, as in `CN=7`.
+    let is_exemption = matches!(value, "0" | "none");
+    if start.ends_with(char::is_uppercase) && !is_exemption {
+        return false;
+    }
+
+    let amount = match value.split_once('/') {
+        Some((amount, _period)) => amount.trim_end_matches("msg"),
+        None => value,
+    };
+    amount.parse::<ByteSize>().is_ok()
 }
 
 pub(super) const DENY: &str = "--deny";

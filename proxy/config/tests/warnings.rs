@@ -177,6 +177,10 @@ fn an_ambiguous_value_is_accepted_with_a_warning() {
             "remove one",
         ),
         ("--no-advertise-to=user:a=1Mi", "remove it"),
+        ("--deny=user:BOB=0", "remove it"),
+        ("--deny=user:BOB=none", "remove it"),
+        ("--deny=user:a=10msg/s", "remove it"),
+        ("--deny=user:a=1Mi/s", "remove it"),
         ("--group=*/g=CN=a,O=b", "each attribute"),
         ("--group=*/g=a;b", "comma"),
     ] {
@@ -186,6 +190,8 @@ fn an_ambiguous_value_is_accepted_with_a_warning() {
             "{flag}: {found:?}"
         );
     }
+    let subject = warnings("--deny=user:CN=7");
+    assert!(!subject.concat().contains("remove it"), "{subject:?}");
     let month = config("--listen :1 --upstream b:2 --reload-interval=1M").unwrap();
     assert_eq!(month.reload_interval.unwrap().as_secs(), 2_630_016);
 }
