@@ -19,6 +19,7 @@ struct Upload {
 impl Upload {
     fn new() -> Self {
         let [socket, _] = SimSocket::pair([1 << 16; 2]);
+        socket.with(|end| end.is_window_fixed = true);
         let stream = TestStream::over(Box::new(tokio::io::empty()), socket.clone(), None);
         Self {
             gathering: Gathering::default(),

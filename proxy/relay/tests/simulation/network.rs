@@ -27,6 +27,8 @@ pub(super) struct SimEnd {
     pub(super) unread: VecDeque<u8>,
     /// The most unread bytes.
     pub(super) window: usize,
+    /// Whether the kernel no longer sizes the receive buffer.
+    pub(super) is_window_fixed: bool,
     pub(super) max_unsent: usize,
     /// The bytes that wake a reader.
     pub(super) low_mark: usize,

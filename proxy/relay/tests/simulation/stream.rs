@@ -192,7 +192,10 @@ impl Socket for TestStream {
     }
 
     fn fix_receive_size(&self) -> Option<usize> {
-        Some(self.socket.as_ref()?.with(|it| it.window))
+        Some(self.socket.as_ref()?.with(|end| {
+            end.is_window_fixed = true;
+            end.window
+        }))
     }
 
     fn set(&self, option: SocketOption) {
@@ -209,6 +212,7 @@ impl Socket for TestStream {
                 SocketOption::AnnounceWindow | SocketOption::ResendSteadily => {}
                 SocketOption::MaxUnsent(bytes) => end.max_unsent = bytes.min(SEND_BUFFER),
                 SocketOption::WakeAfter(bytes) => {
+                    assert!(end.is_window_fixed, "Linux may clamp the window to a mark");
                     end.low_mark = bytes;
                     end.batched = (bytes > 1).then(Instant::now).or(end.batched);
                 }
