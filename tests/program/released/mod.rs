@@ -1,8 +1,6 @@
 //! What worked with a released commit still works.
 //!
 //! Each folder holds the fixtures of one commit. Add a folder for each release, and never change one.
-//! `snapshots` has one file for each version of that format, and for each release that has added fields.
-//! The state file of 0.1.10 is such a snapshot too.
 
 #[allow(dead_code, deprecated, reason = "it only has to compile")]
 mod commit_458c18b {
@@ -28,6 +26,7 @@ mod argh_traits;
 mod explain;
 #[allow(deprecated, reason = "it tests these items")]
 mod rules_as_sizes;
+mod stored_sizes;
 
 use std::fs;
 use std::time::SystemTime;
@@ -44,7 +43,7 @@ use crate::support::{
 };
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/program/released");
-const RELEASES: [&str; 13] = [
+const RELEASES: [&str; 14] = [
     "commit_d762efa",
     "commit_cb43c04",
     "commit_458c18b",
@@ -58,6 +57,7 @@ const RELEASES: [&str; 13] = [
     "version_0_1_8",
     "version_0_1_9",
     "version_0_1_10",
+    "version_0_1_11",
 ];
 
 /// The lines of a fixture of all releases, without comments.
@@ -116,6 +116,30 @@ fn released_limits_files_give_the_same_verdicts() {
             });
             assert_eq!(given, verdict, "{flags:?}: {row}");
         }
+    }
+}
+
+#[test]
+fn the_limits_file_of_0_1_11_denies_the_same_clients() {
+    let file = format!("{FOLDER}/version_0_1_11/limits");
+    for (client, rule) in [
+        ("client:meter7", Some("client:meter7")),
+        ("client:meter70", None),
+        ("user:rogue1,vhost:shop", Some("user:rogue*,vhost:shop")),
+        ("user:rogue1,vhost:media", None),
+        ("user:bob,vhost:shop", Some("group:shop/workers")),
+        ("peer:10.8.0.7", Some("peer:10.8.0.0/16")),
+        ("peer:10.9.0.7", None),
+        ("user:backup", None),
+    ] {
+        let words = ["explain", "--limits-file", &file, client];
+        let output = program().args(words).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+
+        let text = String::from_utf8(output.stdout).unwrap();
+        let mut lines = text.lines();
+        let denial = lines.find_map(|line| line.strip_prefix("login: denied by --deny "));
+        assert_eq!(denial, rule, "{client}: {text}");
     }
 }
 
@@ -199,10 +223,12 @@ fn released_metrics_keep_their_types_and_labels() {
 #[test]
 #[cfg(target_os = "linux")]
 fn the_log_and_top_keep_their_json_keys() {
+    const NOT_AUTHORIZED: &[u8] = b"\x20\x02\0\x05";
     let state = tempfile::tempdir().unwrap();
     let conversation = Conversation::start(&[
         "--max-message-size=2000",
         "--debug-for=client:c",
+        "--deny=client:meter7",
         "--state-dir",
         state.path().to_str().unwrap(),
     ]);
@@ -216,6 +242,16 @@ fn the_log_and_top_keep_their_json_keys() {
     client.send([0x30, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF]);
     sidecar.nth_line("malformed data received", 1);
     drop((client, broker));
+
+    let login = |id| Connect {
+        user: Some("meter"),
+        ..Connect::new(Version::V311, id)
+    };
+    let mut denied = conversation.connect();
+    denied.send(login("meter7").encode());
+    let (_refused, mut broker) = conversation.client_waiting(&login("meter8"));
+    broker.send(NOT_AUTHORIZED);
+
     let away = ([127, 0, 0, 1], free_port()).into();
     let without_broker = Sidecar::start(away, &["--on-broker-down=refuse"]);
     for line in lines("log-keys.txt") {
@@ -234,7 +270,8 @@ fn the_log_and_top_keep_their_json_keys() {
     let keys = concat!(
         include_str!("commit_cb43c04/top-keys.txt"),
         include_str!("version_0_1_9/top-keys.txt"),
-        include_str!("version_0_1_10/top-keys.txt")
+        include_str!("version_0_1_10/top-keys.txt"),
+        include_str!("version_0_1_11/top-keys.txt")
     );
     for pointer in keys.lines() {
         assert!(report.pointer(pointer).is_some(), "{pointer}: {report}");
@@ -248,7 +285,7 @@ fn plan_and_verify_keep_their_json_keys() {
         Conversation::start(&[]),
         tempfile::NamedTempFile::new().unwrap(),
     );
-    fs::write(&limits, "--limit address:backup/#=1Ki").unwrap();
+    fs::write(&limits, "--limit address:backup/#=1Ki\n--deny user:camera").unwrap();
     let (listen, snapshot) = (
         conversation.sidecar.listen().to_string(),
         format!("{FOLDER}/snapshots/version-1.json"),
@@ -263,7 +300,11 @@ fn plan_and_verify_keep_their_json_keys() {
         let keys = ["version_0_1_7", "version_0_1_8"]
             .map(|it| fs::read_to_string(format!("{FOLDER}/{it}/{}-keys.txt", words[0])).unwrap())
             .concat();
-        let added = include_str!("version_0_1_9/plan-keys.txt").lines();
+        let added = concat!(
+            include_str!("version_0_1_9/plan-keys.txt"),
+            include_str!("version_0_1_11/plan-keys.txt")
+        );
+        let added = added.lines();
         for pointer in keys.lines().chain(added.filter(|_| words[0] == "plan")) {
             assert!(report.pointer(pointer).is_some(), "{pointer}: {report}");
         }
@@ -342,105 +383,3 @@ const _: fn() = || {
     is_unwind_safe::<sizegate::relay::ClientCounts>();
     let _ = sizegate::run::RunError::Metrics;
 };
-
-#[test]
-fn the_first_version_of_a_snapshot_opens() {
-    let file = format!("{FOLDER}/snapshots/version-1.json");
-    let printed = |words: &[&str]| {
-        let output = program().args(words).arg(&file).output().unwrap();
-        assert!(output.status.success(), "{output:?}");
-        String::from_utf8(output.stdout).unwrap()
-    };
-    let report: Value = serde_json::from_str(&printed(&["top", "--json", "--from"])).unwrap();
-    for (path, expected) in [
-        ("/by_user/0/name", Value::from("büro")),
-        ("/by_client/0/sent/day/bytes", 5_000_018.into()),
-        ("/oversized/0/address", "images/door".into()),
-        ("/oversized/0/node", "broker-0".into()),
-        ("/problems/0/kind", "client delayed".into()),
-        ("/rules/1/throttled/delayed", 3.into()),
-    ] {
-        assert_eq!(report.pointer(path), Some(&expected), "{path}");
-    }
-    for pointer in include_str!("version_0_1_6/top-keys.txt").lines() {
-        assert!(report.pointer(pointer).is_some(), "{pointer}: {report}");
-    }
-    assert!(printed(&["suggest", "--since=30d", "--from"]).contains("too old to date its sizes"));
-    let suggestion = printed(&["suggest", "--from"]);
-    for line in [
-        "# Backups are large.",
-        "--limit 'address:backup/#=8Mi'",
-        "--limit user:nobody=2Mi",
-        "# --limit user:camera,address:images/door=4Mi",
-    ] {
-        let mut lines = suggestion.lines();
-        assert!(lines.any(|it| it.starts_with(line)), "{suggestion}");
-    }
-}
-
-#[test]
-fn a_snapshot_of_0_1_8_keeps_its_ages_its_deliveries_and_the_broker_s_limit() {
-    let file = format!("{FOLDER}/snapshots/version-1-dated.json");
-    let printed = |words: &[&str]| {
-        String::from_utf8(
-            program()
-                .args(words)
-                .args(["--from", &file])
-                .output()
-                .unwrap()
-                .stdout,
-        )
-        .unwrap()
-    };
-    let report: Value = serde_json::from_str(&printed(&["top", "--json"])).unwrap();
-    for pointer in include_str!("version_0_1_8/top-keys.txt").lines() {
-        assert!(report.pointer(pointer).is_some(), "{pointer}: {report}");
-    }
-    let [size, snapshot] = [
-        "/by_address/0/largest_age_seconds",
-        "/sources/0/age_seconds",
-    ]
-    .map(|it| report.pointer(it).unwrap().as_u64());
-    assert!(size > snapshot, "{report}");
-    let suggestion = printed(&["suggest"]);
-    for part in [
-        "\n--limit user:camera=2000000",
-        "# --limit address:bridge/devices=2000000",
-    ] {
-        assert!(suggestion.contains(part), "{suggestion}");
-    }
-}
-
-/// Its first two messages are from before a restart.
-#[test]
-#[cfg(target_os = "linux")]
-fn the_state_of_0_1_10_opens_whole_at_a_start_and_as_a_snapshot() {
-    let file = format!("{FOLDER}/version_0_1_10/state.json");
-    let folder = tempfile::tempdir().unwrap();
-    fs::copy(&file, folder.path().join("state.json")).unwrap();
-    let node = Conversation::start(&["--state-dir", folder.path().to_str().unwrap()]);
-    assert_eq!(
-        node.sidecar.nth_line("state loaded", 1)["watched_seconds"],
-        11
-    );
-
-    let listen = node.sidecar.listen().to_string();
-    for source in [&[listen.as_str()][..], &["--from", &file]] {
-        let top = program().args(["top", "--json"]).args(source).output();
-        let report: Value = serde_json::from_slice(&top.unwrap().stdout).unwrap();
-        for (user, direction, address, size) in [
-            ("reports", "sent", "reports/monthly", 5_000_025),
-            ("camera", "sent", "images/door", 9_000_021),
-            ("sensor", "sent", "sensors/hall", 20_021),
-            ("archive", "received", "sensors/hall", 20_018),
-        ] {
-            for table in ["by_user", "by_client"] {
-                let mut rows = report[table].as_array().unwrap().iter();
-                let way = &rows.find(|row| row["user"] == user).expect(user)[direction];
-                assert_eq!(way["largest"], size, "{source:?}: {way}");
-                assert_eq!(way["largest_address"], address, "{source:?}: {way}");
-            }
-        }
-        assert_eq!(report["by_address"].as_array().unwrap().len(), 3);
-    }
-}
