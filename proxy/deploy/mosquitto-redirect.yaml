@@ -117,7 +117,7 @@ spec:
             - name: config
               mountPath: /rules
         - name: sizegate
-          image: registry.example/sizegate:0.1.10
+          image: registry.example/sizegate:0.1.11
           terminationMessagePolicy: FallbackToLogsOnError
           restartPolicy: Always
           args:
