@@ -14,7 +14,7 @@ use tokio::time::{Instant, Sleep, sleep_until};
 use tokio_util::sync::PollSemaphore;
 
 use super::time_share::Ticket;
-use crate::pending::{LARGE_BUFFERS, UnidentifiedSlot};
+use crate::pending::UnidentifiedSlot;
 
 /// The time limit and the slot of a client that the broker has not accepted.
 #[derive(Debug)]
@@ -179,9 +179,11 @@ impl HandshakeMemory {
         Poll::Ready(usize::MAX)
     }
 
-    /// Whether it has a large buffer, and fewer than half of them are free.
-    pub(super) fn has_scarce_buffer(&self) -> bool {
-        self.large_buffer.is_some() && self.pool.available_permits() < LARGE_BUFFERS / 2
+    /// Returns the large buffer of a denied login, which reads no further bytes. Other logins with a long token would
+    /// otherwise wait for it. False if the login holds too much to wait without that buffer.
+    pub(super) fn release_for_denial(&mut self, held: usize) -> bool {
+        self.large_buffer = None;
+        held <= MAX_DENIED_LOGIN
     }
 
     /// Returns the large buffer to the pool if `held` bytes fit into a small one.
@@ -194,3 +196,5 @@ impl HandshakeMemory {
 
 /// The buffer that each client may have.
 pub(super) const SMALL_BUFFER: usize = 4096;
+/// Room for a long token. The most denied logins that may wait then hold 32 MiB.
+const MAX_DENIED_LOGIN: usize = 16 << 10;

@@ -563,14 +563,8 @@ impl<S: Socket> Pump<S> {
         let is_denied = pacer.as_deref().is_some_and(Pacer::is_denied);
         handshake.set_denied(is_denied);
 
-        // Other logins with a long token would wait for that buffer.
-        if is_denied
-            && self
-                .directions
-                .of(Side::Client)
-                .source()
-                .has_scarce_buffer()
-        {
+        let from_client = self.directions.of(Side::Client).source();
+        if is_denied && !from_client.release_for_denial() {
             return self.handle(ClosingEvent::HandshakeFailed(DENIED));
         }
 

@@ -151,33 +151,37 @@ fn denied_logins_take_no_place_and_do_not_reach_an_mqtt_broker() {
 
 /// A login of more than 4 KiB needs one of 64 large buffers until the broker has accepted it.
 #[test]
-fn denied_logins_with_long_tokens_leave_buffers_for_the_others() {
-    let (conversation, _reload) = with_file("--deny client:rogue", &["--connect-timeout=1h"]);
-    let token = "t".repeat(5_000);
-    let login = |id| Connect {
-        user: Some("device"),
-        password: Some(&token),
-        ..Connect::new(Version::V311, id)
+fn denied_logins_with_long_tokens_wait_without_the_buffers_of_the_others() {
+    const RULES: &str = "--deny client:rogue\n--deny client:repaired";
+    let (conversation, reload) = with_file(RULES, &["--connect-timeout=1h"]);
+    let send_login = |id: &str, token_len| {
+        let token = "t".repeat(token_len);
+        let login = Connect {
+            user: Some("device"),
+            password: Some(&token),
+            ..Connect::new(Version::V311, id)
+        };
+        let mut client = conversation.connect();
+        client.send(login.encode());
+        (client, login.encode())
     };
     let mut denied = Vec::new();
     for count in 1..=70 {
-        let mut client = conversation.connect();
-        client.send(login("rogue").encode());
+        denied.push(send_login("rogue", 16_000));
         counts(&conversation, "denied", count);
-        denied.push(client);
     }
+    let (mut too_large, _) = send_login("rogue", 17_000);
+    too_large.expect_gone("its end without a wait");
 
-    // All of them need their buffers at the same time.
-    let healthy = (0..32).map(|_| {
-        let mut client = conversation.connect();
-        client.send(&login("healthy").encode()[..4_500]);
-        client
-    });
-    let mut healthy = Vec::from_iter(healthy);
-    let last = healthy.last_mut().unwrap();
-    last.send(&login("healthy").encode()[4_500..]);
+    let (_healthy, login) = send_login("healthy", 16_000);
     let mut broker = conversation.broker.accept();
-    broker.expect(login("healthy").encode(), "the login of another client");
+    broker.expect(login, "the login of another client");
+
+    let (_repaired, login) = send_login("repaired", 16_000);
+    counts(&conversation, "denied", 72);
+    reload(&conversation, "--deny client:rogue");
+    let mut broker = conversation.broker.accept();
+    broker.expect(login, "the login that has waited");
 }
 
 #[test]

@@ -124,10 +124,10 @@ impl Source {
         }
     }
 
-    /// See [`HandshakeMemory::has_scarce_buffer`].
-    pub(in crate::relay) fn has_scarce_buffer(&self) -> bool {
-        let memory = self.handshake.as_ref();
-        memory.is_some_and(HandshakeMemory::has_scarce_buffer)
+    /// See [`HandshakeMemory::release_for_denial`].
+    pub(in crate::relay) fn release_for_denial(&mut self) -> bool {
+        let memory = self.handshake.as_mut();
+        memory.is_none_or(|memory| memory.release_for_denial(self.buffer.len()))
     }
 
     /// Removes that limit; returns whether there was one.
