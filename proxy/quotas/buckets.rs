@@ -14,7 +14,7 @@ use gate::policy::Quota;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use super::debts::{LARGE_DEBT, MAX_DEBT};
+use super::debts::MAX_DEBT;
 use crate::lock::lock;
 
 /// Nanoseconds since the start of the program.
@@ -31,8 +31,8 @@ pub(crate) struct Bucket {
     full_at: AtomicU64,
     /// In a dry run: when all messages would have passed, if they had been delayed.
     dry_full_at: AtomicU64,
-    /// When it would be full if it had also been charged for the backlogs that cancels have released.
-    overdrawn_full_at: AtomicU64,
+    /// When the debts that the cancels of all its clients have caused would be paid, one after the other.
+    cancels_paid_at: AtomicU64,
     period: Nanos,
     /// The nanoseconds that a byte or a message costs.
     cost: f64,
@@ -47,7 +47,7 @@ impl Bucket {
         Self {
             full_at: AtomicU64::new(0),
             dry_full_at: AtomicU64::new(0),
-            overdrawn_full_at: AtomicU64::new(0),
+            cancels_paid_at: AtomicU64::new(0),
             period,
             cost: period as f64 / quota.amount as f64,
             queue: Arc::new(Semaphore::new(1)),
@@ -78,30 +78,17 @@ impl Bucket {
 
     #[inline]
     pub(crate) fn charge(&self, now: Nanos, amount: u64) {
-        let time = self.time(amount);
-        postpone(&self.full_at, now, time, Nanos::MAX);
-        // Only an allowance that stays unused makes up for released backlogs.
-        if self.overdrawn_full_at.load(Relaxed) > now {
-            self.postpone_overdrawn(now, time);
-        }
+        postpone(&self.full_at, now, self.time(amount), Nanos::MAX);
     }
 
-    /// Records the time of messages that a cancel has released. That delays no message.
-    pub(crate) fn overdraw(&self, now: Nanos, time: Nanos) {
-        self.overdrawn_full_at.fetch_max(self.full_at(), Relaxed);
-        self.postpone_overdrawn(now, time);
+    /// Records the debt for a backlog that a cancel has released. That delays no message.
+    pub(crate) fn add_cancel_debt(&self, now: Nanos, time: Nanos) {
+        postpone(&self.cancels_paid_at, now, time, MAX_DEBT);
     }
 
-    #[cold]
-    fn postpone_overdrawn(&self, now: Nanos, time: Nanos) {
-        let most = self.period.saturating_add(MAX_DEBT);
-        postpone(&self.overdrawn_full_at, now, time, most);
-    }
-
-    /// Whether cancels have put all its clients together as far ahead of the rate as a large debt would.
-    pub(crate) fn is_overdrawn(&self, now: Nanos) -> bool {
-        let ready_at = self.ready_if_full_at(self.overdrawn_full_at.load(Relaxed));
-        ready_at > now.saturating_add(LARGE_DEBT)
+    /// Whether cancels may cause further debt.
+    pub(crate) fn permits_cancel_debt(&self, now: Nanos) -> bool {
+        self.cancels_paid_at.load(Relaxed) <= now.saturating_add(MAX_CANCEL_DEBT)
     }
 
     /// Lets other messages pass as if this amount had not been charged.
@@ -191,6 +178,8 @@ impl Buckets {
     }
 }
 
+/// Less than the debt that holds logins, with room for one more backlog. A pool that keeps cancelling stays at this sum.
+const MAX_CANCEL_DEBT: Nanos = 50 * SECOND;
 /// About 20 MiB.
 const MAX_BUCKETS: usize = 100_000;
 /// The time between two searches for unused buckets.
@@ -235,7 +224,7 @@ mod tests {
                 let mut debt = super::super::Debt::default();
                 assert!(debt.add(bucket.time(bytes), &bucket, now) <= 120 * SECOND);
                 assert!(debt.ready_at(&bucket) >= bucket.ready_at());
-                bucket.overdraw(now, bucket.time(bytes));
+                bucket.add_cancel_debt(now, bucket.time(bytes));
                 bucket.charge(now, bytes);
                 assert!(
                     bytes < amount || bucket.credit(now) == 0,

@@ -22,6 +22,8 @@ pub(super) struct Rate {
     last: Charge,
     /// None unless it has logged in during a loop of bursts.
     in_loop: Option<LoopVisit>,
+    /// Whether a cancel has released its backlog. A debt at its login counts too, because a pool may connect for each job.
+    has_used_free_cancel: bool,
 }
 
 /// A connection that may be one burst of a loop.
@@ -30,8 +32,8 @@ struct LoopVisit {
     since: Nanos,
     /// The bytes or messages that it has taken from the allowance.
     taken: u64,
-    /// Whether it has added to the debt. Otherwise it has only shared the loop's address.
-    has_overdrawn: bool,
+    /// Whether it has left a backlog behind. Otherwise it has only shared the loop's address.
+    has_left_backlog: bool,
 }
 
 /// What one message has cost.
@@ -60,6 +62,7 @@ impl Rate {
             debt: Debt::default(),
             last: Charge::default(),
             in_loop: None,
+            has_used_free_cancel: false,
         }
     }
 
@@ -71,8 +74,9 @@ impl Rate {
         self.in_loop = debts.is_loop(self.keys, since).then_some(LoopVisit {
             since,
             taken: 0,
-            has_overdrawn: false,
+            has_left_backlog: false,
         });
+        self.has_used_free_cancel = self.debt.open(since).is_some() || self.in_loop.is_some();
     }
 
     /// After a reload, keeps the debt if the rule is unchanged.
@@ -80,6 +84,7 @@ impl Rate {
         if self.keys.client == earlier.keys.client {
             self.debt = earlier.debt;
             self.in_loop = earlier.in_loop.take();
+            self.has_used_free_cancel = earlier.has_used_free_cancel;
         }
     }
 
@@ -122,29 +127,43 @@ impl Rate {
         self.bucket.charge_dry(now, amount);
     }
 
-    /// Charges messages that have passed without their delay. What exceeds the credit is debt.
+    /// Charges the backlog of a connection that ends, or is replaced.
     pub(super) fn charge_backlog(&mut self, now: Nanos, amount: u64) {
+        let owed = self.overdraw(now, amount);
+        if let Some(visit) = &mut self.in_loop {
+            visit.has_left_backlog |= owed > 0;
+        }
+    }
+
+    /// Whether a cancel may release the backlog.
+    ///
+    /// In a pool that cancels after each job, each worker's own debt stays small, so their sum has to decide. But a
+    /// worker that stops cancels only once, and should not wait because of the others.
+    pub(super) fn permits_cancel(&self, now: Nanos) -> bool {
+        !self.debt.is_large(now)
+            && (!self.has_used_free_cancel || self.bucket.permits_cancel_debt(now))
+    }
+
+    /// Charges the backlog that a cancel has released.
+    pub(super) fn charge_cancelled(&mut self, now: Nanos, amount: u64) {
+        let owed = self.overdraw(now, amount);
+        self.bucket.add_cancel_debt(now, owed);
+        self.has_used_free_cancel = true;
+    }
+
+    /// Charges messages that have passed without their delay. What exceeds the credit is debt, whose time this returns.
+    fn overdraw(&mut self, now: Nanos, amount: u64) -> Nanos {
         let taken = amount.min(self.credit(now));
         self.charge(now, taken);
         if taken == amount {
-            return;
+            return 0;
         }
 
         let time = self.bucket.time(amount - taken);
         let add = |debt: &mut Debt| debt.add(time, &self.bucket, now);
         self.last.owed += add(&mut self.debt);
         self.usage.debts.change(self.keys, now, add);
-        if let Some(visit) = &mut self.in_loop {
-            visit.has_overdrawn = true;
-        }
-    }
-
-    /// Charges a backlog that a cancel has released. Its client stays, and each of a pool's debts may be small, so the
-    /// allowance keeps their sum.
-    pub(super) fn charge_cancelled(&mut self, now: Nanos, amount: u64) {
-        let excess = amount.saturating_sub(self.credit(now));
-        self.charge_backlog(now, amount);
-        self.bucket.overdraw(now, self.bucket.time(excess));
+        time
     }
 
     /// Lets the latest message hold the client's logins, but delay no other message.
@@ -166,7 +185,7 @@ impl Drop for Rate {
     /// The allowance refills while a loop's logins are held. Using both would let it send at twice its rate.
     /// A lasting connection is no burst, and adds only what it has taken beyond the rate.
     fn drop(&mut self) {
-        let burst = self.in_loop.filter(|visit| visit.has_overdrawn);
+        let burst = self.in_loop.filter(|visit| visit.has_left_backlog);
         if let Some(LoopVisit { since, taken, .. }) = burst {
             let now = self.usage.now();
             let earned = Some(now - since).filter(|lasted| *lasted > LONGEST_BURST);

@@ -86,9 +86,9 @@ impl Rates {
         self.rates.iter().any(|rate| rate.debt().is_large(now))
     }
 
-    /// See [`Bucket::is_overdrawn`](crate::quotas::Bucket::is_overdrawn).
-    pub(super) fn is_overdrawn(&self, now: Nanos) -> bool {
-        self.rates.iter().any(|rate| rate.bucket.is_overdrawn(now))
+    /// See [`Rate::permits_cancel`].
+    pub(super) fn permit_cancel(&self, now: Nanos) -> bool {
+        self.rates.iter().all(|rate| rate.permits_cancel(now))
     }
 
     /// The debt for which the next message waits, if that is the reason.

@@ -26,8 +26,6 @@ pub(in crate::relay) struct Throttle {
     mode: Mode,
     rates: Rates,
     overdraft: Overdraft,
-    /// Whether it has had an [`Overdraft::Cancel`].
-    has_cancelled: bool,
     /// Whether the delay of the next message has been reported.
     is_reported: bool,
     /// In a dry run: the backlog in bytes that the burst of the latest forecast would hold.
@@ -53,7 +51,6 @@ impl Throttle {
             mode,
             rates: Rates::default(),
             overdraft: Overdraft::None,
-            has_cancelled: false,
             is_reported: false,
             forecast: 0,
         }
@@ -164,24 +161,16 @@ impl Throttle {
     pub(in crate::relay) fn allow_overdraft(&mut self, overdraft: Overdraft) -> bool {
         let lets_more_pass = match (self.overdraft, overdraft) {
             (current, Overdraft::All) => current != Overdraft::All,
-            (Overdraft::None, Overdraft::Cancel) => self.may_cancel(),
+            // Cancelling or logging in again and again would otherwise be a way around the rate.
+            (Overdraft::None, Overdraft::Cancel) => self.rates.permit_cancel(self.now()),
             (Overdraft::None, Overdraft::Takeover) => !self.rates.has_large_debt(self.now()),
             _ => false,
         };
         if lets_more_pass {
             self.rates.stand_back();
             self.overdraft = overdraft;
-            self.has_cancelled |= overdraft == Overdraft::Cancel;
         }
         lets_more_pass
-    }
-
-    /// Cancelling a consumer after each job must not be a way around the rate, neither for one client nor for a pool.
-    /// But a worker that stops cancels only once, and should not wait because of the others.
-    fn may_cancel(&self) -> bool {
-        let now = self.now();
-        let is_used_up = self.has_cancelled && self.rates.is_overdrawn(now);
-        !is_used_up && !self.rates.has_large_debt(now)
     }
 
     /// Ends an overdraft for the messages that were read ahead.

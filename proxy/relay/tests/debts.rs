@@ -108,40 +108,46 @@ async fn brief_clients_without_a_backlog_do_not_keep_the_debt_of_their_address_a
     }
 }
 
-/// Each worker alone is slower than the rate, so its own debt stays small.
+/// Each worker is slower than the rate, so its own debt stays small.
 #[tokio::test(start_paused = true)]
-async fn a_pool_that_cancels_after_each_job_keeps_the_rate_and_holds_no_login() {
-    const TIME: u32 = 600;
-    let shared = with_rate(QuotaKind::Messages, 5, SECOND, Mode::Enforce);
-    let start = Instant::now();
-    let mut pool = JoinSet::new();
-    for _ in 0..12 {
-        let mut worker = amqp_worker(&shared).await;
-        pool.spawn(async move {
-            let mut jobs = 0;
-            while start.elapsed() < TIME * SECOND {
-                sleep(SECOND / 2).await;
-                publish_and_cancel(&mut worker, 1).await;
-                jobs += 1;
-            }
-            jobs
-        });
-    }
+async fn a_pool_that_cancels_after_each_job_gets_at_most_twice_its_rate_and_holds_no_login() {
+    const TIME: u32 = 300;
+    for connects_for_each_job in [false, true] {
+        let shared = with_rate(QuotaKind::Messages, 5, SECOND, Mode::Enforce);
+        let start = Instant::now();
+        let mut pool = JoinSet::new();
+        for _ in 0..12 {
+            let shared = Arc::clone(&shared);
+            pool.spawn(async move {
+                let (mut worker, mut messages) = (amqp_worker(&shared).await, 0);
+                while start.elapsed() < TIME * SECOND {
+                    sleep(SECOND).await;
+                    publish_and_cancel(&mut worker, 3).await;
+                    messages += 3;
+                    if connects_for_each_job {
+                        worker = amqp_worker(&shared).await;
+                    }
+                }
+                messages
+            });
+        }
 
-    while start.elapsed() < TIME * SECOND {
-        sleep(SECOND).await;
-        let login = Instant::now();
-        amqp_worker(&shared).await;
-        assert_eq!(login.elapsed(), Duration::ZERO, "{:?}", start.elapsed());
-    }
+        while start.elapsed() < TIME * SECOND {
+            sleep(SECOND).await;
+            let login = Instant::now();
+            amqp_worker(&shared).await;
+            assert_eq!(login.elapsed(), Duration::ZERO, "{:?}", start.elapsed());
+        }
 
-    // The pool may be a minute ahead, and each worker finishes its last job.
-    let jobs: u32 = pool.join_all().await.into_iter().sum();
-    assert!((5 * TIME..=5 * (TIME + 65)).contains(&jobs), "{jobs}");
+        // The pool may be 50 s ahead, and each worker finishes its last job.
+        let messages: u32 = pool.join_all().await.into_iter().sum();
+        let expected = 5 * TIME..=5 * (2 * TIME + 60);
+        assert!(expected.contains(&messages), "{messages}");
+    }
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_first_cancel_of_a_worker_never_waits_for_the_cancels_of_others() {
+async fn the_first_cancel_of_a_worker_does_not_wait_for_the_cancels_of_others() {
     let shared = with_rate(QuotaKind::Messages, 5, SECOND, Mode::Enforce);
     let mut workers = Vec::new();
     for _ in 0..12 {
@@ -153,11 +159,23 @@ async fn the_first_cancel_of_a_worker_never_waits_for_the_cancels_of_others() {
         publish_and_cancel(worker, 50).await;
     }
     assert_eq!(start.elapsed(), Duration::ZERO);
+}
 
-    // An unused allowance makes up for them, so a second cancel passes again.
-    sleep(70 * SECOND).await;
-    publish_and_cancel(&mut workers[0], 50).await;
-    assert_eq!(start.elapsed(), 70 * SECOND);
+#[tokio::test(start_paused = true)]
+async fn a_flooder_makes_no_cancel_of_a_slower_neighbour_wait() {
+    let shared = with_rate(QuotaKind::Messages, 5, SECOND, Mode::Enforce);
+    let mut neighbour = amqp_worker(&shared).await;
+    let (mut flooder, mut its_broker) = log_in_as(&shared, "flooder").await;
+    let flood = SMALL.repeat(5_000);
+    flooder.client.write_all(&flood).await.unwrap();
+    tokio::spawn(async move { rest(&mut its_broker).await });
+
+    for _ in 0..20 {
+        sleep(20 * SECOND).await;
+        let start = Instant::now();
+        publish_and_cancel(&mut neighbour, 60).await;
+        assert_eq!(start.elapsed(), Duration::ZERO);
+    }
 }
 
 /// One client may be ahead of its rate by a minute and a burst. A burst of any size counts for at most two minutes.
