@@ -83,11 +83,7 @@ fn ends_with_amount(text: &str) -> bool {
         return false;
     }
 
-    let amount = match value.split_once('/') {
-        Some((amount, _period)) => amount.trim_end_matches("msg"),
-        None => value,
-    };
-    amount.parse::<ByteSize>().is_ok()
+    value.parse::<ByteSize>().is_ok() || super::quotas::is_rate(value)
 }
 
 pub(super) const DENY: &str = "--deny";

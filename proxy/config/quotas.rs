@@ -78,6 +78,10 @@ struct Amount {
     hint: Option<String>,
 }
 
+pub(super) fn is_rate(value: &str) -> bool {
+    rate(value).is_ok()
+}
+
 /// `SIZE/PERIOD` or `Nmsg/PERIOD`. A plain 0 lifts both kinds of rate.
 fn rate(value: &str) -> Result<Amount, String> {
     use QuotaKind::{Bytes, Messages};

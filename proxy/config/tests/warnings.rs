@@ -190,8 +190,8 @@ fn an_ambiguous_value_is_accepted_with_a_warning() {
             "{flag}: {found:?}"
         );
     }
-    let subject = warnings("--deny=user:CN=7");
-    assert!(!subject.concat().contains("remove it"), "{subject:?}");
+    let names = warnings("--deny=user:CN=7 --deny=client:site=12/dev7");
+    assert!(!names.concat().contains("remove it"), "{names:?}");
     let month = config("--listen :1 --upstream b:2 --reload-interval=1M").unwrap();
     assert_eq!(month.reload_interval.unwrap().as_secs(), 2_630_016);
 }
