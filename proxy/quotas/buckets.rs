@@ -131,6 +131,12 @@ impl Bucket {
         (amount as f64 * self.cost) as Nanos
     }
 
+    /// Whether a new bucket would allow more than this one.
+    fn owes(&self, now: Nanos) -> bool {
+        let times = [&self.full_at, &self.dry_full_at, &self.cancels_paid_at];
+        times.iter().any(|time| time.load(Relaxed) > now)
+    }
+
     pub(crate) fn queue(&self) -> Arc<Semaphore> {
         Arc::clone(&self.queue)
     }
@@ -150,7 +156,7 @@ pub(super) fn postponed(time: Nanos, now: Nanos, cost: Nanos, most: Nanos) -> Na
     time + cost.min(now.saturating_add(most).saturating_sub(time))
 }
 
-/// All buckets that are in use or not full.
+/// All buckets that are in use or owe anything.
 #[derive(Debug, Default)]
 pub(crate) struct Buckets(Mutex<BucketTable>);
 
@@ -167,10 +173,8 @@ impl Buckets {
         let mut table = lock(&self.0);
         if now >= table.next_sweep {
             table.next_sweep = now + SWEEP;
-            table.buckets.retain(|_, it| {
-                Arc::strong_count(it) > 1
-                    || it.full_at.load(Relaxed).max(it.dry_full_at.load(Relaxed)) > now
-            });
+            let is_needed = |it: &Arc<Bucket>| Arc::strong_count(it) > 1 || it.owes(now);
+            table.buckets.retain(|_, it| is_needed(it));
         }
         let has_room = table.buckets.len() < MAX_BUCKETS || table.buckets.contains_key(&own);
         let entry = table.buckets.entry(if has_room { own } else { common });
@@ -249,5 +253,9 @@ mod tests {
         assert_eq!([get(1, 0).credit(0), get(usize::MAX, 0).credit(0)], [1, 0]);
         get(usize::MAX, SWEEP);
         assert_eq!(buckets.0.lock().unwrap().buckets.len(), 1);
+
+        // A pool that connects for each job leaves its bucket full and unused in between.
+        get(1, SWEEP).add_cancel_debt(SWEEP, MAX_DEBT);
+        assert!(!get(1, 2 * SWEEP).permits_cancel_debt(2 * SWEEP));
     }
 }
