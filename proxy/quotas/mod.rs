@@ -122,6 +122,7 @@ impl QuotaUsage {
                 ..gate::Identity::default()
             }],
             by_token: Vec::new(),
+            later_vhost: None,
             syntax: gate::policy::AddressSyntax::Name,
             takes_over: false,
         };

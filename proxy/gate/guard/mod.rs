@@ -176,6 +176,7 @@ impl Guard {
         QuotaNames {
             identities: [given].into_iter().chain(other).collect(),
             by_token: self.names.pooled(self.grammar.addresses),
+            later_vhost: self.names.later_vhost(),
             syntax: self.grammar.addresses,
             takes_over: self.grammar.takes_over,
         }
@@ -240,8 +241,6 @@ impl Guard {
         if broker == BrokerKind::RabbitMq {
             self.has_met_rabbitmq = true;
             self.broker_is_rabbitmq();
-        } else if self.limits.is_some() {
-            self.identify();
         }
     }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::token::Token;
 use crate::policy::{AddressSyntax, ClientNames, Identity, Limits, Policy};
+use crate::quirks::amqp10_brokers::BrokerKind;
 use crate::settings::Opening;
 
 /// The names of a client. Invalid UTF-8 is replaced, because no rule can contain it.
@@ -12,6 +13,8 @@ use crate::settings::Opening;
 pub(crate) struct Names {
     pub(super) peer: IpAddr,
     vhost: Option<Box<str>>,
+    /// Whether `vhost` is only a host name of AMQP 1.0, which a broker that is still unknown may ignore.
+    is_vhost_tentative: bool,
     /// The subject of its certificate.
     pub(super) subject: Option<Box<str>>,
     /// The user of its login.
@@ -31,6 +34,7 @@ impl Names {
         Self {
             peer: opening.peer,
             vhost: None,
+            is_vhost_tentative: false,
             user: None,
             is_unverified: false,
             subject: opening.subject.map(Into::into),
@@ -44,6 +48,29 @@ impl Names {
     /// Sets the virtual host.
     pub(crate) fn set_vhost(&mut self, vhost: impl AsRef<[u8]>) {
         self.vhost = Some(String::from_utf8_lossy(vhost.as_ref()).into());
+    }
+
+    /// Takes the host name in an open of AMQP 1.0 as the virtual host, until [`Names::settle_vhost`].
+    pub(crate) fn set_host_name(&mut self, host_name: Option<&str>) {
+        let host_name = host_name.filter(|name| !name.is_empty());
+        // This is the only form that RabbitMQ reads.
+        let vhost = host_name.and_then(|name| name.strip_prefix("vhost:"));
+        if let Some(name) = vhost.or(host_name) {
+            self.set_vhost(name);
+        }
+        self.is_vhost_tentative = vhost.is_none();
+    }
+
+    /// Moves the client to the virtual host in which this broker sees it.
+    pub(crate) fn settle_vhost(&mut self, broker: BrokerKind) {
+        if std::mem::take(&mut self.is_vhost_tentative) && broker == BrokerKind::RabbitMq {
+            self.set_vhost(RABBITMQ_VHOST);
+        }
+    }
+
+    /// See [`QuotaNames::later_vhost`](crate::contract::QuotaNames::later_vhost).
+    pub(super) fn later_vhost(&self) -> Option<&'static str> {
+        self.is_vhost_tentative.then_some(RABBITMQ_VHOST)
     }
 
     /// Sets the client id, container-id or connection name.
@@ -102,8 +129,7 @@ impl Names {
         let mut vhosts = vec![own.vhost, other.and_then(|it| it.vhost)];
         vhosts.retain(Option::is_some);
         if vhosts.is_empty() {
-            // RabbitMQ's default for MQTT.
-            vhosts.push((syntax == AddressSyntax::Topic).then_some("/"));
+            vhosts.push((syntax == AddressSyntax::Topic).then_some(RABBITMQ_VHOST));
         }
         let user = Some(user);
         vhosts
@@ -183,3 +209,6 @@ impl Names {
         })
     }
 }
+
+/// Where RabbitMQ puts a client of MQTT or AMQP 1.0 that names no virtual host.
+const RABBITMQ_VHOST: &str = "/";

@@ -237,8 +237,9 @@ impl Admission {
         let (limits, rates): (Vec<_>, Vec<_>) = shares
             .into_iter()
             .partition(|(quota, _)| quota.kind == QuotaKind::Connections);
-        if standing == Standing::Claimed && leniency != Leniency::Always {
-            self.check_debts(&rates, &names)?;
+        let is_login = self.last_decision == LastDecision::Admitted(Standing::Unnamed);
+        if is_login && leniency != Leniency::Always {
+            self.check_debts(&names)?;
         }
 
         // A client whose new connection replaces its old one needs only one place for both.
@@ -325,14 +326,19 @@ impl Admission {
     }
 
     /// Fails while the client, or a loop at its address, has much debt from earlier connections.
-    fn check_debts(&self, rates: &[Share<'_>], names: &QuotaNames<'_>) -> Result<(), Obstacle> {
-        for &(quota, owner) in rates {
-            let keys = self.usage.debt_keys(quota, owner, names);
-            if let Some(debt) = self.usage.debts.holding(keys, self.usage.now()) {
-                return Err(Obstacle {
-                    cause: HoldCause::Debt(debt),
-                    rule: Arc::clone(&quota.rule),
-                });
+    ///
+    /// RabbitMQ may still move an AMQP 1.0 client to its default vhost, where its debts have arisen. A hold after that
+    /// answer would come too late: the client would have credit, and lose the messages that it sends for it.
+    fn check_debts(&self, names: &QuotaNames<'_>) -> Result<(), Obstacle> {
+        for names in [names].into_iter().chain(&names.in_later_vhost()) {
+            for (quota, owner) in self.usage.shares(&self.policy, names) {
+                let keys = self.usage.debt_keys(quota, owner, names);
+                if let Some(debt) = self.usage.debts.holding(keys, self.usage.now()) {
+                    return Err(Obstacle {
+                        cause: HoldCause::Debt(debt),
+                        rule: Arc::clone(&quota.rule),
+                    });
+                }
             }
         }
         Ok(())

@@ -1,119 +1,138 @@
 //! Who pays for a backlog that has passed at once. All clients here share one rate, one user and one address.
 
-use gate::policy::QuotaKind;
 use peers::amqp091::words;
-use support::mqtt::{Connect, Version};
 use tokio::task::JoinSet;
 
+use super::script::{Client, SECOND, Script, cases, with_rules};
 use super::*;
+
+const RATE: &str = "--rate 10msg/s";
 
 #[tokio::test(start_paused = true)]
 async fn a_departure_delays_only_the_client_that_returns() {
-    for id in ["flooder", ""] {
-        let shared = with_rate(QuotaKind::Messages, 10, SECOND, Mode::Enforce);
+    for (script, id) in cases(Script::ALL, ["flooder", ""]) {
+        let shared = with_rules(RATE);
         let mut connected = [
-            log_in_as(&shared, "neighbour").await,
-            log_in_as(&shared, "").await,
+            script.log_in(&shared, "neighbour").await,
+            script.log_in(&shared, "").await,
         ];
-        burst(&shared, id, 5_000).await;
+        script.burst(&shared, id, 5_000).await;
         // A reload must not hand the debt to the connected clients either.
         shared.services.lifecycle.notify_connections().wake_all();
 
         let start = Instant::now();
-        let mut newcomer = log_in_as(&shared, "newcomer").await;
+        let mut newcomer = script.log_in(&shared, "newcomer").await;
         for client in connected.iter_mut().chain([&mut newcomer]) {
-            publish(client).await;
+            client.publish().await;
         }
-        assert!(start.elapsed() < SECOND / 2, "{id}: {:?}", start.elapsed());
+        assert!(start.elapsed() < SECOND / 2, "{script:?} {id}");
 
         // While it waits for its debt, it keeps no other client from the rate.
         sleep(40 * SECOND).await;
-        let mut returned = log_in_as(&shared, id).await;
-        assert_eq!(start.elapsed().as_secs(), 60, "{id}");
+        let mut returned = script.log_in(&shared, id).await;
+        assert_eq!(start.elapsed().as_secs(), 60, "{script:?} {id}");
         let neighbour = async {
             sleep(SECOND).await;
             for _ in 0..30 {
-                publish(&mut newcomer).await;
+                newcomer.publish().await;
             }
-            assert_eq!(start.elapsed().as_secs(), 63, "{id}");
+            assert_eq!(start.elapsed().as_secs(), 63, "{script:?} {id}");
         };
-        tokio::join!(publish(&mut returned), neighbour);
-        assert_eq!(start.elapsed().as_secs(), 120, "{id}");
+        tokio::join!(returned.publish(), neighbour);
+        assert_eq!(start.elapsed().as_secs(), 120, "{script:?} {id}");
+    }
+}
+
+/// Once the broker has the client's open, it grants credit, and the messages for that credit would be lost.
+#[tokio::test(start_paused = true)]
+async fn a_debt_in_the_default_vhost_of_rabbitmq_holds_the_open_of_a_client_with_a_host_name() {
+    let rules = ["vhost:/", "vhost:*", "client:c"];
+    for (script, rule) in cases([Script::RabbitMq, Script::EagerRabbitMq], rules) {
+        let shared = with_rules(&format!("--rate {rule}=10msg/s"));
+        script.burst(&shared, "c", 5_000).await;
+
+        let start = Instant::now();
+        sleep(40 * SECOND).await;
+        let mut login = script.begin(&shared, "c").await;
+        expect(login.broker.as_mut().unwrap(), &login.names).await;
+        assert_eq!(start.elapsed().as_secs(), 60, "{script:?} {rule}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_last_messages_of_delayed_neighbours_make_no_loop_of_one_departure() {
-    let shared = with_rate(QuotaKind::Messages, 10, SECOND, Mode::Enforce);
-    let (mut flooder, mut its_broker) = log_in_as(&shared, "flooder").await;
-    let flood = SMALL.repeat(5_000);
-    flooder.client.write_all(&flood).await.unwrap();
-    for number in 0..100 {
-        burst(&shared, &format!("neighbour-{number}"), 2).await;
-        sleep(SECOND / 2).await;
-    }
-    drop(flooder.client);
-    rest(&mut its_broker).await;
+    for script in Script::PROTOCOLS {
+        let shared = with_rules(RATE);
+        let mut flooder = script.log_in(&shared, "flooder").await;
+        let flood = flooder.send(5_000).await;
+        for number in 0..100 {
+            let name = format!("neighbour-{number}");
+            script.burst(&shared, &name, 2).await;
+            sleep(SECOND / 2).await;
+        }
+        flooder.leave(&flood).await;
 
-    let start = Instant::now();
-    publish(&mut log_in_as(&shared, "newcomer").await).await;
-    assert!(start.elapsed() < SECOND / 2);
+        let start = Instant::now();
+        script.log_in(&shared, "newcomer").await.publish().await;
+        assert!(start.elapsed() < SECOND / 2, "{script:?}");
+    }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_client_that_keeps_the_rate_adds_nothing_to_a_loop_when_it_leaves() {
-    let shared = with_rate(QuotaKind::Messages, 10, SECOND, Mode::Enforce);
-    let wave = async || {
-        for number in 0..12 {
-            burst(&shared, &format!("device-{number}"), 25).await;
+    for script in Script::PROTOCOLS {
+        let shared = with_rules(RATE);
+        let wave = async || {
+            for number in 0..12 {
+                script.burst(&shared, &format!("device-{number}"), 25).await;
+            }
+        };
+        wave().await;
+        let mut steady = script.log_in(&shared, "steady").await;
+        for _ in 0..600 {
+            steady.publish().await;
+            sleep(SECOND / 4).await;
         }
-    };
-    wave().await;
-    let mut steady = log_in_as(&shared, "steady").await;
-    for _ in 0..600 {
-        publish(&mut steady).await;
-        sleep(SECOND / 4).await;
+
+        wave().await;
+        steady.leave(&[]).await;
+
+        let start = Instant::now();
+        script.log_in(&shared, "newcomer").await;
+        assert!(start.elapsed() < SECOND / 2, "{script:?}");
     }
-
-    wave().await;
-    let (bench, broker) = steady;
-    drop((bench.client, broker));
-    bench.relay.await.unwrap();
-
-    let start = Instant::now();
-    log_in_as(&shared, "newcomer").await;
-    assert!(start.elapsed() < SECOND / 2, "{:?}", start.elapsed());
 }
 
 /// Its address has a loop's debt, but too little to hold logins.
 #[tokio::test(start_paused = true)]
 async fn brief_clients_without_a_backlog_do_not_keep_the_debt_of_their_address_alive() {
-    let shared = with_rate(QuotaKind::Messages, 10, SECOND, Mode::Enforce);
-    for minute in 0..5 {
-        burst(&shared, "first-job", 300).await;
-        burst(&shared, "second-job", 200).await;
+    for script in Script::PROTOCOLS {
+        let shared = with_rules(RATE);
+        for minute in 0..5 {
+            script.burst(&shared, "first-job", 300).await;
+            script.burst(&shared, "second-job", 200).await;
 
-        let start = Instant::now();
-        for number in 0..60 {
-            sleep(SECOND).await;
-            let mut request = log_in_as(&shared, &format!("web-{number}")).await;
-            for _ in 0..9 {
-                publish(&mut request).await;
+            let start = Instant::now();
+            for number in 0..60 {
+                sleep(SECOND).await;
+                let mut request = script.log_in(&shared, &format!("web-{number}")).await;
+                for _ in 0..9 {
+                    request.publish().await;
+                }
+                request.leave(&[]).await;
             }
-            let (bench, broker) = request;
-            drop((bench.client, broker));
-            bench.relay.await.unwrap();
+            let seconds = start.elapsed().as_secs();
+            assert_eq!(seconds, 60, "{script:?} in minute {minute}");
         }
-        assert_eq!(start.elapsed().as_secs(), 60, "in minute {minute}");
     }
 }
 
 /// Each worker is slower than the rate, so its own debt stays small.
 #[tokio::test(start_paused = true)]
-async fn a_pool_that_cancels_after_each_job_gets_at_most_twice_its_rate_and_holds_no_login() {
+async fn a_pool_that_cancels_after_each_small_job_gets_at_most_twice_its_rate_and_holds_no_login() {
     const TIME: u32 = 300;
     for connects_for_each_job in [false, true] {
-        let shared = with_rate(QuotaKind::Messages, 5, SECOND, Mode::Enforce);
+        let shared = with_rules("--rate 5msg/s");
         let start = Instant::now();
         let mut pool = JoinSet::new();
         for _ in 0..12 {
@@ -148,7 +167,7 @@ async fn a_pool_that_cancels_after_each_job_gets_at_most_twice_its_rate_and_hold
 
 #[tokio::test(start_paused = true)]
 async fn the_first_cancel_of_a_worker_does_not_wait_for_the_cancels_of_others() {
-    let shared = with_rate(QuotaKind::Messages, 5, SECOND, Mode::Enforce);
+    let shared = with_rules("--rate 5msg/s");
     let mut workers = Vec::new();
     for _ in 0..12 {
         workers.push(amqp_worker(&shared).await);
@@ -163,12 +182,11 @@ async fn the_first_cancel_of_a_worker_does_not_wait_for_the_cancels_of_others() 
 
 #[tokio::test(start_paused = true)]
 async fn a_flooder_makes_no_cancel_of_a_slower_neighbour_wait() {
-    let shared = with_rate(QuotaKind::Messages, 5, SECOND, Mode::Enforce);
+    let shared = with_rules("--rate 5msg/s");
     let mut neighbour = amqp_worker(&shared).await;
-    let (mut flooder, mut its_broker) = log_in_as(&shared, "flooder").await;
-    let flood = SMALL.repeat(5_000);
-    flooder.client.write_all(&flood).await.unwrap();
-    tokio::spawn(async move { rest(&mut its_broker).await });
+    let mut flooder = Script::Mqtt.log_in(&shared, "flooder").await;
+    flooder.send(5_000).await;
+    tokio::spawn(async move { rest(&mut flooder.broker).await });
 
     for _ in 0..20 {
         sleep(20 * SECOND).await;
@@ -182,14 +200,14 @@ async fn a_flooder_makes_no_cancel_of_a_slower_neighbour_wait() {
 #[tokio::test(start_paused = true)]
 async fn a_loop_of_bursts_gains_nothing_by_new_ids() {
     const TIME: usize = 290;
-    for messages in [15, 100, 700, 5_000] {
+    for (script, messages) in cases(Script::PROTOCOLS, [15, 100, 700, 5_000]) {
         for changes_id in [false, true] {
-            let mut shared = with_rate(QuotaKind::Messages, 10, SECOND, Mode::Enforce);
+            let mut shared = with_rules(RATE);
             Arc::get_mut(&mut shared).unwrap().flags.connect_timeout = 600 * SECOND;
             let (start, mut bursts) = (Instant::now(), 0);
             loop {
                 let id = format!("id-{}", bursts * usize::from(changes_id));
-                burst(&shared, &id, messages).await;
+                script.burst(&shared, &id, messages).await;
                 if start.elapsed() > TIME as u32 * SECOND {
                     break;
                 }
@@ -203,7 +221,7 @@ async fn a_loop_of_bursts_gains_nothing_by_new_ids() {
             };
             assert!(
                 (most / 2..=most).contains(&bursts),
-                "{bursts} bursts of {messages}, {changes_id}"
+                "{script:?}: {bursts} bursts of {messages}, {changes_id}"
             );
         }
     }
@@ -212,65 +230,35 @@ async fn a_loop_of_bursts_gains_nothing_by_new_ids() {
 /// Its address pays its debt off while it stays, so that time must not count twice.
 #[tokio::test(start_paused = true)]
 async fn a_loop_gains_little_by_staying_a_moment() {
-    let mut shared = with_rate(QuotaKind::Messages, 10, SECOND, Mode::Enforce);
-    Arc::get_mut(&mut shared).unwrap().flags.connect_timeout = 600 * SECOND;
-    let (start, mut bursts) = (Instant::now(), 0);
-    while start.elapsed() < 300 * SECOND {
-        let (mut bench, mut broker) = log_in_as(&shared, &format!("id-{bursts}")).await;
-        bench.client.write_all(&SMALL.repeat(100)).await.unwrap();
-        sleep(4 * SECOND).await;
-        drop(bench.client);
-        rest(&mut broker).await;
-        drop(broker);
-        bench.relay.await.unwrap();
-        bursts += 1;
+    for script in Script::PROTOCOLS {
+        let mut shared = with_rules(RATE);
+        Arc::get_mut(&mut shared).unwrap().flags.connect_timeout = 600 * SECOND;
+        let (start, mut bursts) = (Instant::now(), 0);
+        while start.elapsed() < 300 * SECOND {
+            let mut client = script.log_in(&shared, &format!("id-{bursts}")).await;
+            let bytes = client.send(100).await;
+            sleep(4 * SECOND).await;
+            client.leave(&bytes).await;
+            bursts += 1;
+        }
+
+        // The rate allows 30, and a minute of debt six more. The loop shows only after its first bursts.
+        assert!((30..=42).contains(&bursts), "{script:?}: {bursts}");
     }
-
-    // The rate allows 30, and a minute of debt six more. The loop shows only after its first bursts.
-    assert!((30..=42).contains(&bursts), "{bursts}");
 }
 
-/// A client whose broker has accepted it, and the broker's end.
-async fn log_in_as(shared: &Arc<Relay>, id: &str) -> (Bench, DuplexStream) {
-    let connect = Connect::new(Version::V311, id).encode();
-    let bench = Setting::default().join(Arc::clone(shared));
-    bench.connected(&connect, CONNACK_V311).await
-}
-
-/// An AMQP 0-9-1 client without a connection name, and the broker's end.
-async fn amqp_worker(shared: &Arc<Relay>) -> (Bench, DuplexStream) {
-    let bench = Setting::default().join(Arc::clone(shared));
-    protocols::TestProtocol::amqp091().greet(bench).await
+/// A client without a connection name. Only AMQP 0-9-1 has a cancel.
+async fn amqp_worker(shared: &Arc<Relay>) -> Client {
+    Script::Amqp091.log_in(shared, "").await
 }
 
 /// Waits until the messages and the cancel behind them have reached the broker.
-async fn publish_and_cancel((bench, broker): &mut (Bench, DuplexStream), messages: usize) {
+async fn publish_and_cancel(worker: &mut Client, messages: usize) {
     let frames = [
         words::publish(10).repeat(messages),
         words::cancel(1, "c", false),
     ];
     let frames = frames.concat();
-    bench.client.write_all(&frames).await.unwrap();
-    expect(broker, &frames).await;
+    let writing = async { worker.bench.client.write_all(&frames).await.unwrap() };
+    tokio::join!(writing, expect(&mut worker.broker, &frames));
 }
-
-/// Waits until one message has reached the broker.
-async fn publish((bench, broker): &mut (Bench, DuplexStream)) {
-    bench.client.write_all(SMALL).await.unwrap();
-    // A delayed client's broker gets pings.
-    while broker.read_u16().await.unwrap() == 0xC000 {}
-    expect(broker, &SMALL[2..]).await;
-}
-
-/// A client logs in, sends messages and leaves. All of them arrive.
-async fn burst(shared: &Arc<Relay>, id: &str, messages: usize) {
-    let (mut bench, mut broker) = log_in_as(shared, id).await;
-    let bytes = SMALL.repeat(messages);
-    bench.client.write_all(&bytes).await.unwrap();
-    drop(bench.client);
-    assert_eq!(rest(&mut broker).await, bytes);
-    drop(broker);
-    bench.relay.await.unwrap();
-}
-
-const SECOND: Duration = Duration::from_secs(1);

@@ -15,6 +15,7 @@ mod outage;
 mod protocols;
 mod rates;
 mod relay;
+mod script;
 mod simulation;
 mod splice;
 mod stalls;

@@ -62,9 +62,24 @@ pub fn open(container: &str, max_frame_size: u32) -> Vec<u8> {
     performative(OPEN, &fields)
 }
 
+/// open of a client with a container-id and a hostname.
+pub fn open_at(container: &str, hostname: &str) -> Vec<u8> {
+    performative(OPEN, &[text(container), text(hostname)])
+}
+
+/// open of a broker that names its product in its properties.
+pub fn open_of(product: &str) -> Vec<u8> {
+    let entry = [symbol("product"), text(product)].concat();
+    let properties = [&[0xC1, 1 + entry.len() as u8, 2][..], &entry].concat();
+    let mut fields = vec![NULL.to_vec(); 10];
+    fields[0] = text("broker");
+    fields[9] = properties;
+    performative(OPEN, &fields)
+}
+
 /// sasl-init with the mechanism ANONYMOUS.
 pub fn sasl_init() -> Vec<u8> {
-    let mut frame = performative(SASL_INIT, &[[&[0xA3, 9][..], b"ANONYMOUS"].concat()]);
+    let mut frame = performative(SASL_INIT, &[symbol("ANONYMOUS")]);
     frame[5] = 1;
     frame
 }
@@ -185,6 +200,10 @@ fn list(fields: &[Vec<u8>]) -> Vec<u8> {
 
 fn text(text: &str) -> Vec<u8> {
     [&[0xA1, text.len() as u8][..], text.as_bytes()].concat()
+}
+
+fn symbol(name: &str) -> Vec<u8> {
+    [&[0xA3, name.len() as u8][..], name.as_bytes()].concat()
 }
 
 fn uint(number: u32) -> Vec<u8> {

@@ -22,8 +22,6 @@ pub(super) struct HandshakeChoices {
     has_mechanisms: bool,
     /// Whether the SASL mechanism may encrypt everything after the exchange.
     is_opaque: bool,
-    /// Whether the client's open names a vhost as `vhost:NAME`, the only form that RabbitMQ reads.
-    names_vhost: bool,
     /// Whether the broker has begun a session, after which its close is no answer to the login.
     pub(super) has_session: bool,
 }
@@ -185,25 +183,23 @@ impl Connection {
             .set_period(open.idle_time_out.unwrap_or(0), 3);
 
         if from == Side::Client {
-            if let Some(hostname) = open.hostname.filter(|name| !name.is_empty()) {
-                let vhost = hostname.strip_prefix("vhost:");
-                self.negotiation.names_vhost = vhost.is_some();
-                self.guard.names_mut().set_vhost(vhost.unwrap_or(hostname));
-            }
-
+            self.guard.names_mut().set_host_name(open.hostname);
             self.guard.names_mut().set_client(open.container_id);
             let property = |key| body.text_property(key).map(str::as_bytes);
             self.guard
                 .set_library(property("product"), property("version"));
-            self.guard.identify();
         } else {
-            let broker = BrokerKind::of(body);
-            self.guard.set_broker(broker);
-            if broker == BrokerKind::RabbitMq && !self.negotiation.names_vhost {
-                self.guard.names_mut().set_vhost(RABBITMQ_VHOST);
-                self.guard.identify();
-            }
+            self.guard.set_broker(BrokerKind::of(body));
             self.guard.accept();
+        }
+
+        // Either side may send its open first. The names are known with the client's, and final with both.
+        if self.is_opened(Side::Broker) {
+            if self.is_opened(Side::Client) {
+                let broker = self.guard.broker();
+                self.guard.names_mut().settle_vhost(broker);
+            }
+            self.guard.identify();
         }
 
         self.apply_limits();
@@ -222,5 +218,3 @@ fn sasl_failure(code: u8) -> Box<str> {
 
 /// The sasl-code for refused credentials (AMQP 1.0 §5.3.3.6).
 const SASL_AUTH: u8 = 1;
-/// The default vhost of RabbitMQ.
-const RABBITMQ_VHOST: &str = "/";
