@@ -166,8 +166,10 @@ impl Debts {
         let tables = &mut *lock(&self.0);
         tables.sweep(now);
 
-        let mut unlisted = Debt::default();
-        let debt = entry(&mut tables.clients, keys.client).unwrap_or(&mut unlisted);
+        // Without an entry for the client, its address would take each of its debts for that of another client.
+        let Some(debt) = entry(&mut tables.clients, keys.client) else {
+            return;
+        };
         let added = change(debt);
 
         if let Some(address) = entry(&mut tables.addresses, keys.address) {
@@ -254,5 +256,23 @@ mod tests {
         assert!(owe(MAX_DEBTORS, MAX_DEBT));
         let tables = lock(&debts.0);
         assert_eq!([tables.clients.len(), tables.addresses.len()], [1, 1]);
+    }
+
+    #[test]
+    fn a_forgiven_debt_does_not_move_to_the_neighbours() {
+        let debts = Debts::default();
+        let owe = |client, address, time| {
+            let keys = DebtKeys { client, address };
+            debts.change(keys, 0, |debt| debt.add_without_delay(time, 0));
+        };
+        // Two debtors share each address, so only the table of clients is full.
+        (0..MAX_DEBTORS as u64).for_each(|client| owe(client, client / 2, MAX_DEBT));
+
+        // A backlog is charged in many parts.
+        let address = u64::MAX;
+        (0..200).for_each(|_| owe(u64::MAX, address, SECOND));
+        for client in [u64::MAX, u64::MAX - 1] {
+            assert_eq!(debts.holding(DebtKeys { client, address }, 0), None);
+        }
     }
 }
