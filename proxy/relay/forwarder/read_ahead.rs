@@ -23,6 +23,8 @@ pub(super) struct ReadAhead {
     loan: Loan,
     /// The start of the first frame that was not looked at. It may be beyond the bytes.
     scanned: usize,
+    /// The end of the last cancel that still waits, or 0; `cancel_end <= scanned`.
+    cancel_end: usize,
 }
 
 /// What reading ahead has found.
@@ -32,6 +34,7 @@ pub(super) struct AheadFindings {
     pub(super) has_overtaken: bool,
     /// Whether the client has closed its connection, by its protocol or its socket.
     pub(super) has_left: bool,
+    /// Whether the cancel of a consumer waits behind the messages.
     pub(super) has_cancelled: bool,
     pub(super) is_full: bool,
     /// All bytes that wait.
@@ -51,6 +54,7 @@ impl ReadAhead {
     pub(super) fn consume(&mut self, len: usize) {
         self.buffer.consume(len);
         self.scanned = self.scanned.saturating_sub(len);
+        self.cancel_end = self.cancel_end.saturating_sub(len);
         if self.buffer.capacity() > MIN_CAPACITY.max(4 * self.buffer.len()) {
             self.resize(2 * self.buffer.len());
         }
@@ -97,19 +101,22 @@ impl ReadAhead {
         let mut at = self.scanned;
         let mut frames = Vec::new();
         let mut has_left = false;
-        let mut has_cancelled = false;
+        let mut overtaken = 0;
 
         while let Some(rest) = bytes.get(at..)
             && let Outline::Frame(len, role) = gate.outline(rest)
             && let Some((_, kind)) = gate.frame_kind(rest)
         {
             has_left |= kind == FrameKind::Close;
-            has_cancelled |= kind == FrameKind::Cancel;
+            if kind == FrameKind::Cancel {
+                self.cancel_end = at + len - overtaken;
+            }
             if role == FrameRole::Overtakes {
                 if len > rest.len() || frames.len() == MAX_OVERTAKING {
                     break;
                 }
                 frames.push(at..at + len);
+                overtaken += len;
             }
             at += len;
         }
@@ -120,7 +127,7 @@ impl ReadAhead {
         AheadFindings {
             has_overtaken: !frames.is_empty(),
             has_left,
-            has_cancelled,
+            has_cancelled: self.cancel_end > 0,
             is_full: self.room() == 0,
             bytes: self.buffer.len(),
         }

@@ -180,6 +180,37 @@ async fn the_first_cancel_of_a_worker_does_not_wait_for_the_cancels_of_others() 
     assert_eq!(start.elapsed(), Duration::ZERO);
 }
 
+/// The first cancel leaves 65 s of debt, and a further one is permitted at 50 s.
+#[tokio::test(start_paused = true)]
+async fn a_cancel_that_has_to_wait_passes_as_soon_as_the_rule_permits_it() {
+    let shared = with_rules(RATE);
+    let mut worker = amqp_worker(&shared).await;
+    let start = Instant::now();
+    publish_and_cancel(&mut worker, 660).await;
+    publish_and_cancel(&mut worker, 3_000).await;
+    let waited = start.elapsed();
+    assert!((15 * SECOND..=16 * SECOND).contains(&waited), "{waited:?}");
+}
+
+/// The cancels of another worker leave 55 s of debt, so no cancel is permitted in the first 5 s.
+#[tokio::test(start_paused = true)]
+async fn a_cancel_that_has_passed_at_the_rate_releases_no_later_messages() {
+    let shared = with_rules(RATE);
+    let (mut worker, mut other) = (amqp_worker(&shared).await, amqp_worker(&shared).await);
+    publish_and_cancel(&mut worker, 11).await;
+    publish_and_cancel(&mut other, 550).await;
+
+    // The heartbeats overtake, which moves the cancel forward.
+    let (message, heartbeats) = (words::publish(10), words::heartbeat().repeat(500));
+    let (cancel, later) = (words::cancel(1, "c", false), message.repeat(200));
+    let sent = [&message[..], &heartbeats, &cancel, &later].concat();
+    let start = Instant::now();
+    worker.bench.client.write_all(&sent).await.unwrap();
+    let arrived = [heartbeats, message, cancel, later].concat();
+    expect(&mut worker.broker, &arrived).await;
+    assert_eq!(start.elapsed().as_secs(), 20);
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_flooder_makes_no_cancel_of_a_slower_neighbour_wait() {
     let shared = with_rules("--rate 5msg/s");
