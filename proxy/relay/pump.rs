@@ -203,6 +203,11 @@ impl<S: Socket> Pump<S> {
         is_whole |=
             self.closing.is_done_with_broker() && !self.directions.of(Side::Client).has_output();
 
+        let pacer = self.directions.pacer().as_deref();
+        if !self.closing.is_denied() && !pacer.is_some_and(Pacer::is_denied) {
+            self.record.lift_denial();
+        }
+
         let ending = self.closing.ending();
         if let Some(pacer) = self.directions.pacer() {
             is_whole &= lost == 0 || !pacer.is_behind();

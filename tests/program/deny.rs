@@ -134,6 +134,25 @@ fn a_held_login_is_admitted_when_its_line_is_deleted() {
 }
 
 #[test]
+fn a_login_whose_denial_is_lifted_is_logged_like_any_other_when_the_broker_refuses_it() {
+    for protocol in PROTOCOLS {
+        let (conversation, reload) = with_file("--deny peer:127.0.0.1", &["--connect-timeout=1h"]);
+        let (mut client, broker, names) = named(&conversation, protocol);
+        counts(&conversation, "denied", 1);
+
+        reload(&conversation, "");
+        let mut broker = broker.unwrap_or_else(|| conversation.broker.accept());
+        broker.expect(names, "the names of the held client");
+        drop(broker);
+        client.expect_gone("the end");
+        drop(client);
+
+        let line = conversation.sidecar.nth_line("connection closed", 1);
+        assert_eq!(field(&line, "side"), "broker", "{line}");
+    }
+}
+
+#[test]
 fn denied_logins_take_no_place_and_do_not_reach_an_mqtt_broker() {
     let rules = "--deny client:other\n--connections 1";
     let flags = ["--connect-timeout=1h", "--max-connections=1"];

@@ -416,6 +416,11 @@ impl ConnectionRecord {
         }
     }
 
+    /// Records that no rule denies the client at its end, although one may have held its login.
+    pub(super) fn lift_denial(&mut self) {
+        self.closing_event.take_if(|event| event.is_denial());
+    }
+
     /// Logs a protocol error of a side at the end of the turn.
     pub(super) fn malformed(&mut self, side: Side, what: String) {
         self.faults.push(Unlogged::Malformed(side, what));
