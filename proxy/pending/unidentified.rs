@@ -106,7 +106,6 @@ pub(crate) struct UnidentifiedSlot {
     /// Ready when the client is closed to make room; none while it cannot be.
     closed: Option<oneshot::Receiver<Ceiling>>,
     has_been_polled: bool,
-    is_denied: bool,
 }
 
 impl UnidentifiedSlot {
@@ -121,7 +120,6 @@ impl UnidentifiedSlot {
             key,
             closed: Some(closed),
             has_been_polled: false,
-            is_denied: false,
         }
     }
 
@@ -135,16 +133,9 @@ impl UnidentifiedSlot {
         }
     }
 
-    /// Lists the client among the denied logins, or no longer.
-    pub(crate) fn set_denied(&mut self, is_denied: bool) {
-        if std::mem::replace(&mut self.is_denied, is_denied) == is_denied {
-            return;
-        }
-        self.release();
-        if !is_denied {
-            return;
-        }
-
+    /// Lists the client among the denied logins, after [`UnidentifiedSlot::release`].
+    pub(crate) fn occupy_as_denied(&mut self) {
+        debug_assert!(self.closed.is_none(), "a client is in one table");
         let (sender, closed) = oneshot::channel();
         self.key.since = Instant::now();
         self.closed = Some(closed);
@@ -174,7 +165,7 @@ impl UnidentifiedSlot {
         }
         // After its first run, the task of a handshake runs when bytes have arrived. That holds on every layer, from
         // the PROXY header to the protocol, and needs no look at the socket.
-        if std::mem::replace(&mut self.has_been_polled, true) && !self.is_denied {
+        if std::mem::replace(&mut self.has_been_polled, true) {
             self.end_silence();
         }
         Poll::Pending
@@ -182,7 +173,8 @@ impl UnidentifiedSlot {
 
     fn end_silence(&mut self) {
         let mut tables = self.clients.lock();
-        if let Some(sender) = tables.remove(self.key) {
+        let mute = tables.mute.remove(&self.key);
+        if let Some(sender) = mute.or_else(|| tables.heard.remove(&self.key)) {
             self.key.since = Instant::now();
             tables.heard.insert(self.key, sender);
         }
@@ -210,7 +202,10 @@ mod tests {
         let slots =
             (0..MAX_DENIED as u64 + 2).map(|number| UnidentifiedSlot::new(&clients, number));
         let mut slots = Vec::from_iter(slots);
-        slots[1..].iter_mut().for_each(|slot| slot.set_denied(true));
+        for slot in &mut slots[1..] {
+            slot.release();
+            slot.occupy_as_denied();
+        }
         assert_eq!(clients.denied(), MAX_DENIED);
 
         assert!(clients.close_silent(Silence::default(), Ceiling::new("test", 1)));

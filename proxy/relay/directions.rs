@@ -17,7 +17,8 @@ use gate::{Histogram, Meter, PerSide, Reason, Side};
 use tokio::time::Instant;
 
 use super::closing::{Closing, SocketView};
-use super::forwarder::{Awaited, Forwarder, Pacer, Round, Sockets, Source};
+use super::forwarder::{Awaited, Forwarder, Round, Sockets, Source};
+use super::quota::Pacer;
 use super::watch::DirectionSnapshot;
 use crate::memory::{Budget, BufferSizes, Memory};
 use crate::transport::{Socket, SocketOption, TcpStatus};
@@ -60,7 +61,7 @@ impl<S: Socket> Directions<S> {
         self.forwarders.of_mut(from)
     }
 
-    /// The client's pacer, if quotas may apply to it.
+    /// The client's pacer, if it has a rate.
     #[inline]
     pub(super) fn pacer(&mut self) -> &mut Option<Box<Pacer>> {
         self.forwarders.client.pacer()

@@ -59,10 +59,14 @@ impl Handshake {
         self.slot.iter_mut().for_each(UnidentifiedSlot::occupy);
     }
 
-    /// See [`UnidentifiedSlot::set_denied`].
+    /// Lists the client among the denied logins, or no longer. Call this only when that changes.
     pub(super) fn set_denied(&mut self, is_denied: bool) {
+        self.pause();
         if let Some(slot) = &mut self.slot {
-            slot.set_denied(is_denied);
+            slot.release();
+            if is_denied {
+                slot.occupy_as_denied();
+            }
         }
     }
 

@@ -5,6 +5,7 @@
 //! when the gate forwards the client's first bytes, so a client that is refused earlier never reaches
 //! the broker.
 
+mod admission;
 mod buffers;
 mod closing;
 mod detect;

@@ -11,15 +11,16 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use gate::internal::{Recorder, RelayEvent, RelayGate};
-use gate::policy::Mode;
 use gate::{Ending, Meter, PerSide, Phase, Reason, Side};
 use tokio::time::Instant;
 
+use super::admission::{Admission, Consequence};
 use super::closing::{Closing, ClosingEvent, DENIED, LingerStep, StreamState, TurnFacts};
 use super::directions::{Directions, SIDES};
-use super::forwarder::{Consequence, Forwarder, Pacer, Round, Source};
+use super::forwarder::{Forwarder, Round, Source};
 use super::handshake::Handshake;
 use super::parts::ConnectionParts;
+use super::quota::Pacer;
 use super::record::ConnectionRecord;
 use super::shutdown::Shutdown;
 use super::takeover::Takeover;
@@ -28,7 +29,7 @@ use super::watch::{ClientState, Watch};
 use super::{BrokerConnection, Counted, Relay};
 use crate::lifecycle::{Notices, ShutdownStage};
 use crate::memory::{Pressure, Rest};
-use crate::telemetry::{Incident, Milestone, QuotaEvent};
+use crate::telemetry::{Incident, Milestone};
 use crate::transport::{self, Socket, SocketOption};
 use crate::upstream::OwnConnectionEntry;
 
@@ -48,12 +49,23 @@ pub(super) struct Pump<S: Socket> {
     shutdown: Shutdown,
     /// The limits of the handshake; none once the broker has accepted the client.
     handshake: Option<Box<Handshake>>,
+    /// None unless a rule about whole clients may apply.
+    admission: Option<Box<Admission>>,
     /// The metrics and log lines of this connection.
     record: ConnectionRecord,
     shared: Arc<Relay>,
     notices: Notices,
     /// Counts the client once the connection is established.
     _slot: Option<Counted>,
+}
+
+/// The fields of a pump that can be borrowed beside its [`ConnectionParts`].
+struct OtherParts<'a> {
+    admission: &'a mut Option<Box<Admission>>,
+    handshake: Option<&'a mut Handshake>,
+    record: &'a ConnectionRecord,
+    shutdown: &'a mut Shutdown,
+    takeover: &'a mut Option<Takeover>,
 }
 
 /// The reason why the pump returned.
@@ -93,6 +105,7 @@ impl<S: Socket> Pump<S> {
             takeover: None,
             shutdown: Shutdown::new(&shared.services.lifecycle, connection),
             handshake: Some(Box::new(handshake)),
+            admission: None,
             record,
             shared: Arc::clone(shared),
             notices: Notices::default(),
@@ -203,16 +216,13 @@ impl<S: Socket> Pump<S> {
         is_whole |=
             self.closing.is_done_with_broker() && !self.directions.of(Side::Client).has_output();
 
-        let pacer = self.directions.pacer().as_deref();
-        if !self.closing.is_denied() && !pacer.is_some_and(Pacer::is_denied) {
-            self.record.lift_denial();
-        }
-
         let ending = self.closing.ending();
         if let Some(pacer) = self.directions.pacer() {
             is_whole &= lost == 0 || !pacer.is_behind();
             pacer.end(lost, ending, &*self.gate);
-            self.record.restrained(pacer.take_events(), &*self.gate);
+            for event in pacer.take_events() {
+                self.record.restrained(&event, &*self.gate);
+            }
         }
         if self.closing.is_draining() && !is_whole {
             self.shared.services.lifecycle.record_cut();
@@ -227,8 +237,9 @@ impl<S: Socket> Pump<S> {
         let [client, broker] = self.directions.both().map(Forwarder::first_bytes);
         self.record
             .check_broker(&PerSide { client, broker }, ending, lost, &*self.gate);
+        let obstacle = self.admission.as_ref().and_then(|it| it.obstacle());
         self.record
-            .close(ending, Some(&*self.gate), [lost, lost_received]);
+            .close(ending, obstacle, Some(&*self.gate), [lost, lost_received]);
     }
 
     /// Reports a broker that has ended the connection by itself.
@@ -359,53 +370,16 @@ impl<S: Socket> Pump<S> {
                 // A silent connection would otherwise keep the old rules in memory.
                 self.gate.refresh();
                 self.record.limits_reloaded(meter);
-                self.apply_rules();
+                let (others, mut parts) = self.split();
+                Admission::apply_rules(others.admission, &mut parts, others.record);
             }
             // New limits no longer matter.
             ShutdownStage::Draining => {
-                let (shutdown, mut parts) = self.split();
-                shutdown.begin(&mut parts);
+                let (others, mut parts) = self.split();
+                others.shutdown.begin(&mut parts);
             }
             ShutdownStage::Cut => self.handle(ClosingEvent::DrainTimedOut),
         }
-    }
-
-    /// Applies the rules about whole clients. The pacer decides on a login that it holds, or has not seen yet.
-    fn apply_rules(&mut self) {
-        let pacer = self.directions.pacer().as_deref();
-        let is_held = pacer.is_some_and(Pacer::is_held);
-        let was_denied = self.closing.is_denied() || pacer.is_some_and(Pacer::is_denied);
-        let enforces = || self.shared.settings().policy.mode() == Mode::Enforce;
-
-        match self.gate.denial().filter(|_| enforces()) {
-            // The connection is ending already.
-            _ if was_denied && !is_held => {}
-            Some(rule) if !is_held => self.deny(rule),
-            // A denied login has not counted for `--max-connections`. Its library tries again.
-            None if was_denied && self.shared.has_too_many_clients() => {
-                self.handle(ClosingEvent::HandshakeFailed(DENIED));
-            }
-            _ => {
-                let (connection, _) = self.record.client();
-                let pacer = self.directions.pacer();
-                Pacer::apply_rules(pacer, &self.shared, connection, &mut *self.gate);
-            }
-        }
-    }
-
-    /// Ends the connection of a client that `--deny` matches. Its waiting messages are dropped.
-    fn deny(&mut self, rule: Arc<str>) {
-        if self.gate.ending().is_some() || self.closing.stream(Side::Client) != StreamState::Open {
-            return;
-        }
-
-        self.gate.deny_client(&rule, DENIED);
-        if let Some(pacer) = self.directions.pacer() {
-            pacer.deny();
-        }
-        self.handle(ClosingEvent::Denied);
-        self.record
-            .restrained(vec![QuotaEvent::denial(rule)], &*self.gate);
     }
 
     /// Runs the directions until nothing lets them move again. Fails if the broker has refused TLS.
@@ -420,6 +394,7 @@ impl<S: Socket> Pump<S> {
                 meter,
                 observer: &mut self.record,
                 closing,
+                admission: self.admission.as_deref_mut(),
                 memory: &mut self.rest.for_turn(self.shared.memory()),
             });
             self.directions.record_publishing(meter);
@@ -429,7 +404,7 @@ impl<S: Socket> Pump<S> {
 
             // Each of these may change what the directions can do, so the later ones wait for the next round.
             let runs_again = self.advance_closing(cx)
-                || self.reconsider_quotas()
+                || self.admission.is_some() && self.reconsider_quotas()
                 || self.lift_handshake_memory()
                 || self.flush(cx);
             if !runs_again {
@@ -477,8 +452,8 @@ impl<S: Socket> Pump<S> {
         }
 
         if self.closing.is_draining()
-            && let (shutdown, parts) = self.split()
-            && shutdown.advance(cx, parts)
+            && let (others, parts) = self.split()
+            && others.shutdown.advance(cx, parts)
         {
             return true;
         }
@@ -504,22 +479,36 @@ impl<S: Socket> Pump<S> {
         needs_no_broker
     }
 
-    /// Lets the pacer react to the state of the connection; returns whether the directions have to run again.
-    #[inline]
+    /// Lets the admission and the pacer react to the state of the connection; returns whether the directions have to run
+    /// again.
     fn reconsider_quotas(&mut self) -> bool {
-        let awaits = self.directions.of(Side::Client).awaits();
-        let Some(pacer) = self.directions.pacer() else {
+        let (others, mut parts) = self.split();
+        let Some(admission) = others.admission else {
             return false;
         };
-        let consequence = pacer.reconsider(awaits, &mut self.closing, &mut *self.gate);
-        self.timers.set(Deadline::Quota, pacer.deadline());
-        self.record.restrained(pacer.take_events(), &*self.gate);
-        match consequence {
-            Consequence::None | Consequence::RunAgain => {}
-            Consequence::Exempt => *self.directions.pacer() = None,
-            Consequence::Rejected(ending) => self.end_without_broker(ending),
+        let consequence = admission.advance(&mut parts, others.record, others.handshake);
+        let mut runs_again = consequence != Consequence::None;
+        let mut deadline = admission.deadline();
+
+        let awaits = parts.directions.of(Side::Client).awaits();
+        if let Some(pacer) = parts.directions.pacer() {
+            runs_again |= pacer.reconsider(awaits, parts.closing, parts.gate);
+            deadline = pacer.deadline();
+            for event in pacer.take_events() {
+                others.record.restrained(&event, parts.gate);
+            }
         }
-        consequence != Consequence::None
+        self.timers.set(Deadline::Quota, deadline);
+
+        // A client to which no rule applies pays nothing from now on.
+        let pacer = self.directions.pacer();
+        pacer.take_if(|pacer| pacer.is_done());
+        self.admission.take_if(|it| it.is_done() && pacer.is_none());
+
+        if let Consequence::End(ending) = consequence {
+            self.end_without_broker(ending);
+        }
+        runs_again
     }
 
     /// Returns whether the client may now read more than before.
@@ -561,13 +550,12 @@ impl<S: Socket> Pump<S> {
         }
 
         handshake.update(info.phase, has_spoken, self.closing.is_lingering());
-        let pacer = self.directions.pacer();
-        if pacer.as_deref().is_some_and(Pacer::holds_names) {
+        let admission = self.admission.as_deref();
+        if admission.is_some_and(Admission::holds_names) {
             handshake.allow_eviction();
         }
-        let is_denied = pacer.as_deref().is_some_and(Pacer::is_denied);
-        handshake.set_denied(is_denied);
 
+        let is_denied = admission.is_some_and(Admission::is_denied);
         let from_client = self.directions.of(Side::Client).source();
         if is_denied && !from_client.release_for_denial() {
             return self.handle(ClosingEvent::HandshakeFailed(DENIED));
@@ -667,25 +655,28 @@ impl<S: Socket> Pump<S> {
             carried: from_client.carried(),
             has_carried_message: allowed + would_deny > 0,
             has_published,
+            is_expelled: self.admission.as_ref().is_some_and(|it| it.is_expelled()),
         }
     }
 
     /// Looks after a connection that a login may be about to replace.
     #[inline]
     fn check_takeover(&mut self, cx: &mut Context<'_>, now: Instant) {
-        if let Some(takeover) = &mut self.takeover {
-            let parts = &mut ConnectionParts {
-                shared: &self.shared,
-                gate: &mut *self.gate,
-                directions: &mut self.directions,
-                closing: &mut self.closing,
-                timers: &mut self.timers,
-            };
-            takeover.end_turn(cx, parts, now);
+        let (others, mut parts) = self.split();
+        if let Some(takeover) = others.takeover {
+            takeover.end_turn(cx, &mut parts, now);
         }
     }
 
-    fn split(&mut self) -> (&mut Shutdown, ConnectionParts<'_, S>) {
+    #[inline(always)]
+    fn split(&mut self) -> (OtherParts<'_>, ConnectionParts<'_, S>) {
+        let others = OtherParts {
+            admission: &mut self.admission,
+            handshake: self.handshake.as_deref_mut(),
+            record: &self.record,
+            shutdown: &mut self.shutdown,
+            takeover: &mut self.takeover,
+        };
         let parts = ConnectionParts {
             shared: &self.shared,
             gate: &mut *self.gate,
@@ -693,7 +684,7 @@ impl<S: Socket> Pump<S> {
             closing: &mut self.closing,
             timers: &mut self.timers,
         };
-        (&mut self.shutdown, parts)
+        (others, parts)
     }
 
     /// Looks for peers that have gone, and returns memory that is no longer needed.

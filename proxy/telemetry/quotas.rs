@@ -90,25 +90,16 @@ impl Restraint {
 }
 
 impl QuotaEvent {
-    /// The end of a connection that a reload has denied.
-    pub(crate) fn denial(rule: Arc<str>) -> Self {
+    /// An event that gets a log line.
+    pub(crate) fn new(restraint: Restraint, rule: Arc<str>, mode: Mode) -> Self {
         Self {
-            restraint: Restraint::Denied,
+            restraint,
             rule,
-            mode: Mode::Enforce,
+            mode,
             is_logged: true,
             debt: None,
             backlog: None,
         }
-    }
-
-    pub(crate) fn is_denial(&self) -> bool {
-        self.restraint == Restraint::Denied && self.mode == Mode::Enforce
-    }
-
-    /// Whether its rule closes the connection.
-    pub(crate) fn closes(&self) -> bool {
-        self.is_denial() || self.restraint == Restraint::HoldExpired
     }
 
     /// Counts and logs the event, and lists it in `sizegate top`.

@@ -83,6 +83,8 @@ pub(in crate::relay) struct TurnFacts {
     pub(in crate::relay) has_carried_message: bool,
     /// Whether it has ever sent a message.
     pub(in crate::relay) has_published: bool,
+    /// Whether a reload has denied it.
+    pub(in crate::relay) is_expelled: bool,
 }
 
 /// What takes a system call. A look asks only for what is due.
@@ -235,7 +237,7 @@ impl ClientEnd {
             return None;
         }
 
-        let cause = look.closing.cause(look.gate);
+        let cause = look.closing.cause(look.turn, look.gate);
         let has_input = self.record_input(cause, look);
         let last_turn = self.last_turn.insert(ClientTurn {
             received: look.turn.received,

@@ -31,8 +31,6 @@ pub(super) struct Closing {
     sides: PerSide<SideEnd>,
     /// Whether sizegate shuts down.
     is_draining: bool,
-    /// Whether a reload has denied the client.
-    is_denied: bool,
     /// Whether the client's last messages have waited for a rate.
     is_client_behind: bool,
     /// The client's bytes that were discarded after its stream had ended.
@@ -138,8 +136,6 @@ pub(super) enum ClosingEvent {
     TlsRefused,
     /// The client has not been accepted in time, or has to make room for another one.
     HandshakeFailed(Ending),
-    /// A reload has denied the client, and the gate has been told.
-    Denied,
     /// The shutdown has begun. The connections end one after the other.
     DrainBegan,
     /// The shutdown has reached this connection.
@@ -203,10 +199,6 @@ impl Closing {
                 self.ending = Some(Ending::by(Side::Broker, Reason::UpstreamUnreachable));
             }
             ClosingEvent::HandshakeFailed(ending) => self.end_now(ending, gate),
-            ClosingEvent::Denied => {
-                self.is_denied = true;
-                self.linger(DENIED, gate);
-            }
             ClosingEvent::DrainBegan => {
                 self.is_draining = true;
                 // A client without names has nothing in flight that is worth waiting for.
@@ -314,10 +306,6 @@ impl Closing {
         self.is_draining
     }
 
-    pub(super) fn is_denied(&self) -> bool {
-        self.is_denied
-    }
-
     /// The ceiling that has ended the connection.
     pub(super) fn exceeded(&self) -> Option<Ceiling> {
         let ceiling = Ceiling::new("discarded bytes", MAX_DISCARDED as usize);
@@ -381,9 +369,9 @@ impl Closing {
     }
 
     /// The kind of end, as far as it matters to a client that keeps sending.
-    fn cause(&self, gate: &dyn RelayGate) -> EndCause {
+    fn cause(&self, turn: &TurnFacts, gate: &dyn RelayGate) -> EndCause {
         match self.ending().reason {
-            _ if self.is_denied => EndCause::Denial,
+            _ if turn.is_expelled => EndCause::Denial,
             Reason::Closed | Reason::Reset | Reason::Tls if self.is_ended_by_broker(gate) => {
                 match self.is_unreachable(Side::Broker) {
                     true => EndCause::BrokerReset,
@@ -455,8 +443,7 @@ impl Closing {
     /// A client that never stops sending would otherwise be read at full speed for all of `--linger`.
     fn discarded(&mut self, side: Side, len: usize) {
         debug_assert!(self.stream(side) >= StreamState::Flushing);
-        // A denied client is reset soon anyway, and its backlog alone may be larger.
-        if side == Side::Client && !self.is_denied {
+        if side == Side::Client {
             self.discarded += len as u64;
         }
         if self.discarded > MAX_DISCARDED {

@@ -7,14 +7,15 @@ use std::task::Context;
 use gate::internal::{Recorder, RelayGate};
 use gate::{Side, Step};
 
-use super::pacer::{GateInput, Pacer};
+use crate::relay::admission::Admission;
+use crate::relay::quota::Pacer;
 
 /// The current step of one direction.
 #[derive(Debug)]
 pub(super) struct Core {
     from: Side,
     run: Run,
-    /// Delays or holds the client; none unless a quota may apply to it.
+    /// Delays the messages of a client; none unless it has a rate.
     pacer: Option<Box<Pacer>>,
 }
 
@@ -27,6 +28,19 @@ pub(super) enum Run {
     Forward(u64),
     /// This many are dropped; at least 1.
     Withhold(u64),
+}
+
+/// What the gate may be shown.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::relay) enum GateInput {
+    /// This many bytes, and then as many as it asks for.
+    Bytes(usize),
+    /// Nothing, because the next message waits for a rate.
+    Delay,
+    /// Nothing, because the next message waits for the broker to accept the client.
+    Await,
+    /// The gate is not asked, because its last step was held back.
+    Step(Step),
 }
 
 /// The answer to a request for a step.
@@ -61,11 +75,6 @@ impl Core {
         &mut self.pacer
     }
 
-    #[inline]
-    pub(super) fn has_pacer(&self) -> bool {
-        self.pacer.is_some()
-    }
-
     /// Begins the next step. The gate's own bytes are appended to `inject`. Under a rate, the task is woken when
     /// it is first in the queue.
     #[inline]
@@ -74,16 +83,18 @@ impl Core {
         cx: &mut Context<'_>,
         input: &[u8],
         gate: &mut dyn RelayGate,
+        mut admission: Option<&mut Admission>,
         recorder: &mut Recorder<'_>,
         inject: &mut Vec<u8>,
     ) -> Ruling {
         assert_eq!(self.run, Run::Undecided, "one step at a time");
         let mut needed = 0;
         let step = loop {
-            // Under a rate, the gate sees only the frames that may pass now, because it takes what it sees as sent.
-            let gate_input = match &mut self.pacer {
-                Some(pacer) => pacer.gate_input(cx, input, gate, recorder, inject),
-                None => GateInput::Bytes(input.len()),
+            // The gate sees only the frames that may pass now, because it takes what it sees as sent.
+            let gate_input = match (&mut admission, &mut self.pacer) {
+                (Some(admission), _) => admission.gate_input(input, gate, inject),
+                (None, Some(pacer)) => pacer.gate_input(cx, input, gate, recorder),
+                (None, None) => GateInput::Bytes(input.len()),
             };
             let shown = match gate_input {
                 GateInput::Bytes(len) => input.get(..len.max(needed)).unwrap_or(input),
@@ -95,7 +106,7 @@ impl Core {
             let step = match (gate.step(self.from, shown, recorder, inject), gate_input) {
                 (Step::More(_), GateInput::Delay) => return Ruling::Delayed,
                 (Step::More(_), GateInput::Await) => Step::Wait,
-                // The bytes have arrived, and only the pacer has hidden them. Waiting for the socket would hang.
+                // The bytes have arrived, and were only hidden from the gate. Waiting for the socket would hang.
                 (Step::More(len), _) if len <= input.len() => {
                     assert!(
                         len > shown.len(),
@@ -107,10 +118,12 @@ impl Core {
                 (step, _) => step,
             };
 
-            break match &mut self.pacer {
-                Some(pacer) => pacer.review(step, shown, gate, recorder, inject),
-                None => step,
-            };
+            match (admission, &mut self.pacer) {
+                (Some(admission), _) => break admission.review(step, gate, inject),
+                (None, Some(pacer)) => pacer.review(step, shown, gate, recorder),
+                (None, None) => {}
+            }
+            break step;
         };
 
         self.run = match step {

@@ -23,7 +23,6 @@
 mod claim;
 mod core;
 pub(super) mod gather;
-mod pacer;
 mod read_ahead;
 mod round;
 mod sink;
@@ -37,15 +36,17 @@ use gate::{Reason, Side, Step};
 use tokio::task::coop::has_budget_remaining;
 use tokio::time::Instant;
 
+pub(super) use self::core::GateInput;
 use self::core::{Core, Ruling, Run};
 use self::gather::Coming;
-pub(super) use self::pacer::{Consequence, Pacer};
+pub(super) use self::read_ahead::{AheadFindings, ReadAhead};
 pub(super) use self::round::{Round, Sockets};
 use self::sink::Sink;
 pub(super) use self::source::Source;
 use self::source::{Arrival, Need, at_most};
 use super::buffers::LARGE;
 use super::closing::{ClosingEvent, StreamState};
+use super::quota::Pacer;
 use super::record::InFlight;
 use crate::memory::Memory;
 use crate::transport::Socket;
@@ -143,8 +144,6 @@ impl<S: Socket> Forwarder<S> {
     #[inline(always)]
     pub(super) fn needs_only_input(&self, round: &Round<'_, '_, '_>) -> bool {
         self.is_caught_up
-            // A pacer may have a step of its own at any time.
-            && !self.core.has_pacer()
             && !self.sink.is_blocked()
             && round.closing.has_not_begun()
             && !round.gate.pending(self.core.from())
@@ -193,9 +192,16 @@ impl<S: Socket> Forwarder<S> {
         let input = self.source.input();
         let mut inject = Vec::new();
         let recorder = &mut Recorder::new(round.meter, round.observer);
-        let ruling = self
-            .core
-            .decide(round.cx, input, round.gate, recorder, &mut inject);
+        let admission = round.admission.as_deref_mut();
+        let admission = admission.filter(|it| from == Side::Client && it.watches_steps());
+        let ruling = self.core.decide(
+            round.cx,
+            input,
+            round.gate,
+            admission,
+            recorder,
+            &mut inject,
+        );
         let Ruling::Step(step) = ruling else {
             ready!(self.poll_delayed(round, sockets));
             return Poll::Ready(None);
@@ -375,7 +381,8 @@ impl<S: Socket> Forwarder<S> {
     ) -> Poll<()> {
         let from = self.core.from();
         let discarded = self.discard(round.gate);
-        if discarded > 0 {
+        // A client that a reload has denied is reset soon anyway, and its backlog alone may exceed the ceiling.
+        if discarded > 0 && !round.admission.as_ref().is_some_and(|it| it.is_expelled()) {
             round.report(ClosingEvent::Discarded(from, discarded));
         }
 
@@ -521,7 +528,7 @@ impl<S: Socket> Forwarder<S> {
         &mut self.source
     }
 
-    /// The pacer, if quotas may apply to the sender.
+    /// The pacer, if the sender has a rate.
     #[inline]
     pub(super) fn pacer(&mut self) -> &mut Option<Box<Pacer>> {
         self.core.pacer()

@@ -17,7 +17,7 @@ use crate::relay::buffers::Buffer;
 
 /// The bytes that were read ahead.
 #[derive(Debug, Default)]
-pub(super) struct ReadAhead {
+pub(in crate::relay) struct ReadAhead {
     buffer: Buffer,
     /// Covers the buffer beyond [`MIN_CAPACITY`].
     loan: Loan,
@@ -29,21 +29,21 @@ pub(super) struct ReadAhead {
 
 /// What reading ahead has found.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct AheadFindings {
+pub(in crate::relay) struct AheadFindings {
     /// Whether frames were moved in front of the waiting message.
-    pub(super) has_overtaken: bool,
+    pub(in crate::relay) has_overtaken: bool,
     /// Whether the client has closed its connection, by its protocol or its socket.
-    pub(super) has_left: bool,
+    pub(in crate::relay) has_left: bool,
     /// Whether the cancel of a consumer waits behind the messages.
-    pub(super) has_cancelled: bool,
-    pub(super) is_full: bool,
+    pub(in crate::relay) has_cancelled: bool,
+    pub(in crate::relay) is_full: bool,
     /// All bytes that wait.
-    pub(super) bytes: usize,
+    pub(in crate::relay) bytes: usize,
 }
 
 impl ReadAhead {
     /// The most that one connection can read ahead.
-    pub(super) fn max_len(budget: &Budget) -> usize {
+    pub(in crate::relay) fn max_len(budget: &Budget) -> usize {
         max_len(MIN_CAPACITY + budget.size() / 8 * 3)
     }
 

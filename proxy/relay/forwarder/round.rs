@@ -7,6 +7,7 @@ use gate::Meter;
 use gate::internal::{Observer, RelayGate};
 
 use crate::memory::TurnMemory;
+use crate::relay::admission::Admission;
 use crate::relay::closing::{Closing, ClosingEvent};
 
 /// The parts of the connection that both directions use.
@@ -16,6 +17,7 @@ pub(in crate::relay) struct Round<'a, 'b, 'm> {
     pub(in crate::relay) meter: &'a mut Meter,
     pub(in crate::relay) observer: &'a mut dyn Observer,
     pub(in crate::relay) closing: &'a mut Closing,
+    pub(in crate::relay) admission: Option<&'a mut Admission>,
     pub(in crate::relay) memory: &'a mut TurnMemory<'m>,
 }
 

@@ -1,4 +1,4 @@
-//! What quotas have done to one client, until the pump counts and logs it.
+//! What its rates have done to one client, until the pump counts and logs it.
 //!
 //! A client over its rate may be delayed many times a second. Each delay is counted, but only one a minute is logged.
 
@@ -42,41 +42,28 @@ impl Events {
         self.mode = mode;
     }
 
-    pub(super) fn report(&mut self, restraint: Restraint, rule: Arc<str>) {
-        self.report_with_debt(restraint, rule, None);
-    }
-
-    /// Reports an event, and the debt if that is its cause.
-    pub(super) fn report_with_debt(
-        &mut self,
-        restraint: Restraint,
-        rule: Arc<str>,
-        debt: Option<OpenDebt>,
-    ) {
-        let is_logged = match restraint {
-            Restraint::Delayed => self.delays.restart_if_over(),
-            Restraint::Overflow(_) => self.overflows.restart_if_over(),
-            // A connection has each of these once.
-            Restraint::Held | Restraint::HoldExpired | Restraint::Ended(_) => true,
-            // All connections together have these only rarely.
-            Restraint::OneAddress | Restraint::Denied => true,
-        };
-        let backlog = self.backlog.as_ref().filter(|_| is_logged);
-        self.waiting.push(QuotaEvent {
-            restraint,
-            rule,
-            mode: self.mode,
-            is_logged,
-            debt,
-            backlog: backlog.map(Arc::downgrade),
-        });
-    }
-
+    /// Reports that a message waits, and the debt if that is the cause.
     pub(super) fn report_delay(&mut self, rule: Arc<str>, debt: Option<OpenDebt>) {
+        let mut event = QuotaEvent::new(Restraint::Delayed, rule, self.mode);
+        event.is_logged = self.delays.restart_if_over();
+        event.debt = debt;
         if self.mode == Mode::Enforce {
-            self.backlog.get_or_insert_default();
+            event.backlog = Some(Arc::downgrade(self.backlog.get_or_insert_default()));
         }
-        self.report_with_debt(Restraint::Delayed, rule, debt);
+        self.waiting.push(event);
+    }
+
+    /// Reports that the read-ahead is full.
+    pub(super) fn report_overflow(&mut self, rule: Arc<str>) {
+        let mut event = QuotaEvent::new(Restraint::Overflow(None), rule, self.mode);
+        event.is_logged = self.overflows.restart_if_over();
+        self.waiting.push(event);
+    }
+
+    /// Reports an event that is logged each time.
+    pub(super) fn report(&mut self, restraint: Restraint, rule: Arc<str>) {
+        let event = QuotaEvent::new(restraint, rule, self.mode);
+        self.waiting.push(event);
     }
 
     #[inline]
@@ -84,13 +71,6 @@ impl Events {
         if let Some(backlog) = &self.backlog {
             backlog.store(bytes, Relaxed);
         }
-    }
-
-    /// Reports the overflow that a dry run foresees. It is always logged, because it names a larger burst than the
-    /// line before.
-    pub(super) fn report_forecast(&mut self, burst: Option<String>, rule: Arc<str>) {
-        self.overflows = LogPause::default();
-        self.report(Restraint::Overflow(burst), rule);
     }
 
     /// The events since the last call.

@@ -11,7 +11,7 @@ use crate::quotas::{Bucket, Debt, DebtKeys, Nanos, QuotaUsage};
 
 /// A rate that applies to a client.
 #[derive(Debug)]
-pub(super) struct Rate {
+pub(in crate::relay) struct Rate {
     pub(super) kind: QuotaKind,
     pub(super) rule: Arc<str>,
     pub(super) bucket: Arc<Bucket>,
@@ -47,7 +47,7 @@ struct Charge {
 
 impl Rate {
     /// A rate without a debt.
-    pub(super) fn new(
+    pub(in crate::relay) fn new(
         quota: &Quota,
         bucket: Arc<Bucket>,
         keys: DebtKeys,
@@ -67,7 +67,7 @@ impl Rate {
     }
 
     /// Takes over what the client's earlier connections owe.
-    pub(super) fn log_in(&mut self) {
+    pub(in crate::relay) fn log_in(&mut self) {
         let debts = &self.usage.debts;
         self.debt = debts.of(self.keys);
         let since = self.usage.now();

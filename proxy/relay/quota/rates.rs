@@ -1,18 +1,29 @@
 //! The rates of one connection: whether its next message may pass, and when.
+//!
+//! A message passes without credit in two cases:
+//!
+//! - A dry run delays nothing, and only reports what it would have done.
+//! - In an *overdraft*, waiting would lose messages, for example because the client has left. They pass at once, and
+//!   their client pays later. With 10 messages a second, a backlog of 30 is 3 seconds of *debt*.
 
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
-use gate::policy::QuotaKind;
+use gate::policy::{Mode, QuotaKind};
 use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::Instant;
 use tokio_util::sync::PollSemaphore;
 
 use super::rate::Rate;
-use crate::quotas::{Nanos, OpenDebt};
+use crate::quotas::{Nanos, OpenDebt, nanos_since};
 
 /// All rates of a client. A message waits for one after the other.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Rates {
+    /// The time from which buckets count.
+    start: Instant,
+    mode: Mode,
     rates: Vec<Rate>,
     /// The number of rates that the next message has passed.
     passed: usize,
@@ -21,13 +32,26 @@ pub(super) struct Rates {
     /// The messages that were charged when the last one began; `messages_before <= charged.messages`.
     messages_before: u64,
     position: Position,
+    overdraft: Overdraft,
+}
+
+/// The messages that pass without their delay, as debt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Overdraft {
+    None,
+    /// Those that were read ahead, because the cancel of a consumer waits behind them.
+    Cancel,
+    /// Those that were read ahead, because the client's next login would make the broker drop them.
+    Takeover,
+    /// All further ones, because the connection ends.
+    All,
 }
 
 /// Traffic in the units of both kinds of rate.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Amount {
-    pub(super) messages: u64,
-    pub(super) bytes: u64,
+struct Amount {
+    messages: u64,
+    bytes: u64,
 }
 
 /// The connection's position among those that wait for one bucket.
@@ -52,11 +76,40 @@ enum Position {
 }
 
 impl Rates {
-    pub(super) fn new(rates: Vec<Rate>) -> Self {
+    pub(super) fn new(rates: Vec<Rate>, mode: Mode, start: Instant) -> Self {
         Self {
+            start,
+            mode,
             rates,
-            ..Self::default()
+            passed: 0,
+            charged: Amount::default(),
+            messages_before: 0,
+            position: Position::None,
+            overdraft: Overdraft::None,
         }
+    }
+
+    /// Sets the rates of new rules. The debts under unchanged rules stay, and so does an overdraft.
+    pub(super) fn replace(&mut self, mut rates: Vec<Rate>, mode: Mode) {
+        for rate in &mut rates {
+            for earlier in &mut self.rates {
+                rate.continue_from(earlier);
+            }
+        }
+        *self = Self {
+            overdraft: self.overdraft,
+            ..Self::new(rates, mode, self.start)
+        };
+    }
+
+    /// The time for the calls of one step.
+    #[inline]
+    pub(super) fn now(&self) -> Nanos {
+        nanos_since(self.start)
+    }
+
+    pub(super) fn is_dry_run(&self) -> bool {
+        self.mode == Mode::DryRun
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -68,27 +121,37 @@ impl Rates {
         self.rates.iter().any(|rate| rate.kind == QuotaKind::Bytes)
     }
 
-    /// Takes over what the client's earlier connections owe.
-    pub(super) fn log_in(&mut self) {
-        self.rates.iter_mut().for_each(Rate::log_in);
+    /// Begins an overdraft. Returns whether more messages pass at once than before.
+    pub(super) fn allow_overdraft(&mut self, overdraft: Overdraft) -> bool {
+        let mut rates = self.rates.iter();
+        let lets_more_pass = match (self.overdraft, overdraft) {
+            (current, Overdraft::All) => current != Overdraft::All,
+            // Cancelling or logging in again and again would otherwise be a way around the rate.
+            (Overdraft::None, Overdraft::Cancel) => {
+                rates.all(|rate| rate.permits_cancel(self.now()))
+            }
+            (Overdraft::None, Overdraft::Takeover) => {
+                !rates.any(|rate| rate.debt().is_large(self.now()))
+            }
+            _ => false,
+        };
+        if lets_more_pass {
+            self.stand_back();
+            self.overdraft = overdraft;
+        }
+        lets_more_pass
     }
 
-    /// After a reload, keeps the debts under the rules that are unchanged.
-    pub(super) fn continue_from(&mut self, earlier: &mut Self) {
-        for rate in &mut self.rates {
-            for earlier in &mut earlier.rates {
-                rate.continue_from(earlier);
-            }
+    /// Ends an overdraft for the messages that were read ahead.
+    #[inline]
+    pub(super) fn slow_down(&mut self) {
+        if self.overdraft != Overdraft::All {
+            self.overdraft = Overdraft::None;
         }
     }
 
-    pub(super) fn has_large_debt(&self, now: Nanos) -> bool {
-        self.rates.iter().any(|rate| rate.debt().is_large(now))
-    }
-
-    /// See [`Rate::permits_cancel`].
-    pub(super) fn permit_cancel(&self, now: Nanos) -> bool {
-        self.rates.iter().all(|rate| rate.permits_cancel(now))
+    pub(super) fn has_overdraft(&self) -> bool {
+        self.overdraft != Overdraft::None
     }
 
     /// The debt for which the next message waits, if that is the reason.
@@ -159,8 +222,10 @@ impl Rates {
         self.rates.iter_mut().for_each(Rate::begun);
     }
 
-    /// See [`Rate::waive_last_message`].
-    pub(super) fn waive_last_message(&mut self, now: Nanos) {
+    /// Makes the last message mere debt, because a full read-ahead has cut it off. Its sender will try again, and
+    /// the attempts would otherwise use up the rate.
+    pub(super) fn waive_last_message(&mut self) {
+        let now = self.now();
         // Several messages that have passed in one step cannot be told apart.
         if self.charged.messages - self.messages_before <= 1 {
             for rate in &mut self.rates {
@@ -170,16 +235,16 @@ impl Rates {
     }
 
     /// When the task has to run again. Lets the queue move on if a message takes too long to pass.
-    pub(super) fn deadline(&mut self, now: impl FnOnce() -> Nanos) -> Option<Nanos> {
+    pub(super) fn deadline(&mut self) -> Option<Instant> {
         let deadline = match self.position {
             Position::None | Position::Queued(_) => return None,
             Position::First(_) => self.rates.get(self.passed)?.bucket.ready_at(),
             Position::Indebted(until) | Position::Passing { until, .. } => until,
         };
-        if deadline <= now() && matches!(self.position, Position::Passing { .. }) {
+        if matches!(self.position, Position::Passing { .. }) && deadline <= self.now() {
             self.position = Position::None;
         }
-        Some(deadline)
+        Some(self.start + Duration::from_nanos(deadline))
     }
 
     /// Leaves the queue, because the connection is held up by something else.
@@ -189,19 +254,30 @@ impl Rates {
         }
     }
 
-    /// Charges messages and bytes that have passed, with one of the methods of a rate.
+    /// Charges messages and bytes that have passed.
     #[inline]
-    pub(super) fn charge(&mut self, amount: Amount, charge: impl Fn(&mut Rate, u64)) {
-        let Amount { messages, bytes } = amount;
+    pub(super) fn charge(&mut self, messages: u64, bytes: u64) {
+        if messages == 0 && bytes == 0 {
+            return;
+        }
+        let charge = match (self.mode, self.overdraft) {
+            (Mode::DryRun, _) => Rate::charge_dry,
+            (Mode::Enforce, Overdraft::None) => Rate::charge,
+            (Mode::Enforce, Overdraft::Cancel) => Rate::charge_cancelled,
+            (Mode::Enforce, Overdraft::Takeover | Overdraft::All) => Rate::charge_backlog,
+        };
+
+        let now = self.now();
         self.charged.messages = self.charged.messages.saturating_add(messages);
         self.charged.bytes = self.charged.bytes.saturating_add(bytes);
         for rate in &mut self.rates {
             let is_bytes = rate.kind == QuotaKind::Bytes;
             let units = if is_bytes { bytes } else { messages };
             if units > 0 {
-                charge(rate, units);
+                charge(rate, now, units);
             }
         }
+
         let is_charged = messages > 0 || self.rates.iter().all(|it| it.kind == QuotaKind::Bytes);
         if is_charged && matches!(self.position, Position::Passing { .. }) {
             self.position = Position::None;
@@ -243,3 +319,35 @@ impl Rates {
 const MIN_MESSAGE: u64 = 4;
 /// How long the others wait for a message that is counted only at its end.
 const MAX_PASSING: Nanos = 250_000_000;
+
+#[cfg(test)]
+mod tests {
+    use gate::policy::Quota;
+
+    use super::*;
+    use crate::quotas::{DebtKeys, QuotaUsage};
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_message_that_has_passed_alone_is_waived() {
+        let quota = Quota {
+            kind: QuotaKind::Bytes,
+            selectors: Vec::new(),
+            amount: 1_000,
+            period: Duration::from_secs(1),
+            rule: "--rate".into(),
+        };
+        for (messages, credit) in [(1, 1_000), (2, 400)] {
+            let usage = Arc::new(QuotaUsage::default());
+            let bucket = usage.buckets.get(&quota, [0; 2], 0);
+            let keys = DebtKeys {
+                client: 0,
+                address: 0,
+            };
+            let rate = Rate::new(&quota, bucket, keys, &usage);
+            let mut rates = Rates::new(vec![rate], Mode::Enforce, usage.start);
+            rates.charge(messages, 600);
+            rates.waive_last_message();
+            assert_eq!(rates.safe_len(0), credit);
+        }
+    }
+}

@@ -27,6 +27,7 @@ use self::broker::BrokerEvidence;
 use self::messages::Unlogged;
 pub(super) use self::tracer::InFlight;
 use self::tracer::Tracer;
+use super::admission::Obstacle;
 use super::closing::{Closing, DENIED};
 use crate::services::Services;
 use crate::telemetry::{
@@ -63,8 +64,6 @@ pub(super) struct ConnectionRecord {
     tracer: Tracer,
     /// Whether the client has a loopback address, but has dialled another one.
     is_behind_mesh: bool,
-    /// The latest event of a rule that closes the connection.
-    closing_event: Option<Box<QuotaEvent>>,
     /// Whether the end of the connection has been counted.
     is_closed: bool,
 }
@@ -120,7 +119,6 @@ impl ConnectionRecord {
             broker: BrokerEvidence::default(),
             tracer: Tracer::new(),
             is_behind_mesh: false,
-            closing_event: None,
             is_closed: false,
         })
     }
@@ -401,24 +399,13 @@ impl ConnectionRecord {
         problems.add(kind, &self.details.fields(None), text);
     }
 
-    /// Counts and logs what quotas have done to the client.
-    #[inline]
-    pub(super) fn restrained(&mut self, events: Vec<QuotaEvent>, gate: &dyn RelayGate) {
-        for event in events {
-            event.report(
-                &self.services.metrics,
-                &self.services.traffic,
-                &self.details.fields(Some(gate)),
-            );
-            if event.closes() {
-                self.closing_event = Some(Box::new(event));
-            }
-        }
-    }
-
-    /// Records that no rule denies the client at its end, although one may have held its login.
-    pub(super) fn lift_denial(&mut self) {
-        self.closing_event.take_if(|event| event.is_denial());
+    /// Counts and logs what a rule about whole clients has done to this one.
+    pub(super) fn restrained(&self, event: &QuotaEvent, gate: &dyn RelayGate) {
+        event.report(
+            &self.services.metrics,
+            &self.services.traffic,
+            &self.details.fields(Some(gate)),
+        );
     }
 
     /// Logs a protocol error of a side at the end of the turn.
@@ -452,11 +439,17 @@ impl ConnectionRecord {
     /// Counts and logs the end of a connection without a gate, and the ceiling that has caused it.
     pub(super) fn close_early(self, ending: Ending, ceiling: Option<Ceiling>) {
         self.exceeded(ceiling, None);
-        self.close(ending, None, [0; 2]);
+        self.close(ending, None, None, [0; 2]);
     }
 
     /// Counts and logs the end of a connection, with the received bytes that were not forwarded, by direction.
-    pub(super) fn close(mut self, ending: Ending, gate: Option<&dyn RelayGate>, lost: [u64; 2]) {
+    pub(super) fn close(
+        mut self,
+        ending: Ending,
+        obstacle: Option<&Obstacle>,
+        gate: Option<&dyn RelayGate>,
+        lost: [u64; 2],
+    ) {
         self.services.metrics.lost(lost);
         let info = gate.map(RelayGate::info);
         self.exceeded(info.and_then(|it| it.exceeded), gate);
@@ -468,9 +461,8 @@ impl ConnectionRecord {
         // close.
         let ending = closing.map_or(ending, |it| Ending::by(it.side, Reason::Closed));
 
-        let event = self.closing_event.take();
-        let rule = event.as_ref().filter(|_| ending == DENIED);
-        let rule = rule.map(|event| &*event.rule);
+        let rule = obstacle.filter(|_| ending == DENIED);
+        let rule = rule.map(|obstacle| &*obstacle.rule);
         let closed = ConnectionSummary {
             close_reason: rule.or(closing.and_then(|closing| closing.why.as_deref())),
             advertised_limit: info.and_then(|it| it.advertised),
@@ -478,8 +470,7 @@ impl ConnectionRecord {
         };
 
         // A loop of denied logins must not fill the log.
-        let is_denied = event.as_deref().is_some_and(QuotaEvent::is_denial);
-        let is_quiet = is_denied && !self.details.is_accepted;
+        let is_quiet = obstacle.is_some_and(Obstacle::is_denial) && !self.details.is_accepted;
         let fields = self.details.fields(gate);
         if let Some(limits) = gate
             .and_then(RelayGate::limits)
@@ -586,7 +577,7 @@ mod tests {
                 }),
                 ..FixedGate::MQTT
             };
-            ConnectionRecord::new(&services, 1, peer).close(ending, Some(&gate), [0; 2]);
+            ConnectionRecord::new(&services, 1, peer).close(ending, None, Some(&gate), [0; 2]);
             let series = format!("protocol=\"unknown\",reason=\"{reason}\",side=\"{side}\"}} 1\n");
             assert!(services.render().contains(&series), "{ending:?}");
         }

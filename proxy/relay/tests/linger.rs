@@ -10,7 +10,7 @@ use super::closing::after;
 use super::{FixedGate, LINGER};
 use crate::relay::closing::ClosingEvent::{self, *};
 use crate::relay::closing::LingerStep::{self, *};
-use crate::relay::closing::{SocketView, TurnFacts};
+use crate::relay::closing::{DENIED, SocketView, TurnFacts};
 use crate::transport::TcpStatus;
 
 /// Each row has the events of an end, the words for what holds in all turns, and the first step with its millisecond.
@@ -43,7 +43,7 @@ fn each_end_takes_the_step_of_the_diagram() {
         (died, "publisher", Some((ResetBroker, 100))),
         (died, "publisher, behind", Some((Expired, 5_000))),
         (died, "publisher, stuck broker", Some((Expired, 5_000))),
-        ([Denied, Denied], "unknown system", Some((dismissal, 250))),
+        ([GateEnds(DENIED); 2], "expelled, unknown system", Some((dismissal, 250))),
         (stopped, "", Some((ResetBroker, 100))),
         (stopped, "publisher", Some((Expired, 5_000))),
     ];
@@ -68,6 +68,7 @@ fn first_step(events: &[ClosingEvent], words: &str) -> Option<(LingerStep, u64)>
             received: dropped,
             dropped,
             has_published: words.contains("publisher"),
+            is_expelled: words.contains("expelled"),
             ..TurnFacts::default()
         };
 

@@ -39,7 +39,7 @@ use tokio::time::Instant;
 use tokio::time::sleep;
 
 pub(super) use self::fixed_gate::FixedGate;
-pub(super) use self::rates::{tenant, with_rate};
+pub(super) use self::rates::with_rate;
 use self::relay::{dial_once, spawn_relay};
 use self::simulation::TestStream;
 use super::buffers::LARGE;
@@ -47,7 +47,7 @@ use super::dial::REDIAL;
 use super::*;
 
 /// The smallest CONNECT of MQTT 3.1.1 and 5.0, and the answers of the broker.
-pub(super) const CONNECT_V311: &[u8] = b"\x10\x0C\0\x04MQTT\x04\x02\0\0\0\0";
+const CONNECT_V311: &[u8] = b"\x10\x0C\0\x04MQTT\x04\x02\0\0\0\0";
 const CONNECT_V5: &[u8] = b"\x10\x0D\0\x04MQTT\x05\x02\0\0\0\0\0";
 const CONNACK_V311: &[u8] = &[0x20, 2, 0, 0];
 const CONNACK_V5: &[u8] = &[0x20, 3, 0, 0, 0];

@@ -41,7 +41,7 @@ pub(in crate::relay) fn with_rate(
 }
 
 /// A client with a Keep Alive of 60 s, and the end of its broker.
-pub(in crate::relay) async fn tenant(shared: &Arc<Relay>) -> (Bench, DuplexStream) {
+pub(super) async fn tenant(shared: &Arc<Relay>) -> (Bench, DuplexStream) {
     let connect = b"\x10\x0C\0\x04MQTT\x04\x02\0\x3C\0\0";
     let bench = Setting::default().join(Arc::clone(shared));
     bench.connected(connect, CONNACK_V311).await

@@ -1,0 +1,147 @@
+//! The times of a login that waits, and what is reported about it. `request` decides whether it has to wait.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use gate::internal::RelayGate;
+use gate::policy::Mode;
+use gate::{Ending, Reason};
+use tokio::time::Instant;
+
+use crate::quotas::{Leniency, NoPlace, OpenDebt};
+use crate::relay::record::ConnectionRecord;
+use crate::telemetry::{QuotaEvent, Restraint};
+
+/// A held login.
+#[derive(Debug)]
+pub(super) struct Hold {
+    since: Instant,
+    /// How long it may last.
+    timeout: Duration,
+    /// When it was last held for more than the claims of other logins; `since` if it never was.
+    last_certain: Instant,
+    obstacle: Obstacle,
+    is_reported: bool,
+}
+
+/// A rule that keeps a client out.
+#[derive(Clone, Debug)]
+pub(in crate::relay) struct Obstacle {
+    pub(super) cause: HoldCause,
+    pub(in crate::relay) rule: Arc<str>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum HoldCause {
+    NoPlace(NoPlace),
+    Debt(OpenDebt),
+    Denied,
+}
+
+impl Hold {
+    pub(super) fn new(obstacle: Obstacle, timeout: Duration) -> Self {
+        let now = Instant::now();
+        Self {
+            since: now,
+            timeout,
+            last_certain: now,
+            obstacle,
+            is_reported: false,
+        }
+    }
+
+    /// Records a failed request. A client that only waits for other logins is not reported, because these may fail.
+    pub(super) fn keep(
+        &mut self,
+        obstacle: Obstacle,
+        record: &ConnectionRecord,
+        gate: &dyn RelayGate,
+    ) {
+        // A reload can add or delete a denial, which has events of its own.
+        if self.obstacle.is_denial() != obstacle.is_denial() {
+            self.obstacle = obstacle.clone();
+            self.is_reported = false;
+        }
+        if obstacle.cause == HoldCause::NoPlace(NoPlace::Claimed) {
+            return;
+        }
+
+        self.last_certain = Instant::now();
+        self.obstacle = obstacle;
+        if !std::mem::replace(&mut self.is_reported, true) {
+            let restraint = match self.obstacle.is_denial() {
+                true => Restraint::Denied,
+                false => Restraint::Held,
+            };
+            self.obstacle.report(restraint, record, gate);
+        }
+    }
+
+    pub(super) fn obstacle(&self) -> &Obstacle {
+        &self.obstacle
+    }
+
+    pub(super) fn is_over(&self) -> bool {
+        self.since.elapsed() >= self.timeout
+    }
+
+    /// Which shortage the next request may ignore. Logins that the broker never accepts must not keep a client out.
+    pub(super) fn leniency(&self) -> Leniency {
+        match self.last_certain.elapsed() > self.timeout / 2 {
+            true => Leniency::OverClaims,
+            false => Leniency::Never,
+        }
+    }
+
+    /// When the client asks again. Only a reload ends a denial, and that wakes each connection.
+    pub(super) fn next_request(&self) -> Instant {
+        let expiry = self.since + self.timeout;
+        match self.obstacle.is_denial() {
+            true => expiry,
+            false => expiry.min(Instant::now() + RETRY),
+        }
+    }
+
+    /// Reports that it has lasted too long.
+    pub(super) fn expire(&self, record: &ConnectionRecord, gate: &dyn RelayGate) -> Obstacle {
+        if self.is_reported && !self.obstacle.is_denial() {
+            self.obstacle.report(Restraint::HoldExpired, record, gate);
+        }
+        self.obstacle.clone()
+    }
+}
+
+impl Obstacle {
+    pub(super) fn denial(rule: Arc<str>) -> Self {
+        let cause = HoldCause::Denied;
+        Self { cause, rule }
+    }
+
+    pub(in crate::relay) fn is_denial(&self) -> bool {
+        self.cause == HoldCause::Denied
+    }
+
+    /// How it ends a connection. Only a connection limit is cured by more connections.
+    pub(super) fn ending(&self) -> Ending {
+        Ending::ours(match self.cause {
+            HoldCause::NoPlace(_) => Reason::TooManyConnections,
+            HoldCause::Debt(_) | HoldCause::Denied => Reason::Closed,
+        })
+    }
+
+    pub(super) fn report(
+        &self,
+        restraint: Restraint,
+        record: &ConnectionRecord,
+        gate: &dyn RelayGate,
+    ) {
+        let mut event = QuotaEvent::new(restraint, Arc::clone(&self.rule), Mode::Enforce);
+        if let HoldCause::Debt(debt) = self.cause {
+            event.debt = Some(debt);
+        }
+        record.restrained(&event, gate);
+    }
+}
+
+/// The time between two requests of a held client.
+const RETRY: Duration = Duration::from_millis(50);

@@ -1,0 +1,145 @@
+//! Looks a client up in the tables that all connections share: its debts, its places and its rates.
+
+use std::hash::BuildHasher;
+use std::sync::Arc;
+
+use gate::contract::Standing;
+use gate::internal::{AnyRule, QuotaNames, RelayGate};
+use gate::policy::{Identity, Policy, Quota, QuotaKind};
+
+use super::hold::{HoldCause, Obstacle};
+use crate::quotas::{Leniency, Place, PlaceRequest, QuotaUsage};
+use crate::relay::quota::Rate;
+use crate::relay::record::ConnectionRecord;
+use crate::telemetry::{QuotaEvent, Restraint};
+
+/// A client's request for admission, with the names that its gate knows now.
+pub(super) struct Request<'a> {
+    pub(super) usage: &'a Arc<QuotaUsage>,
+    pub(super) policy: &'a Policy,
+    pub(super) gate: &'a dyn RelayGate,
+    pub(super) record: &'a ConnectionRecord,
+    pub(super) leniency: Leniency,
+}
+
+/// The result of a successful request.
+#[derive(Debug, Default)]
+pub(super) struct Grant {
+    pub(super) places: Vec<Place>,
+    /// Empty until the broker has accepted the client.
+    pub(super) rates: Vec<Rate>,
+    /// Whether a rate applies to the client, or will once the broker has accepted it.
+    pub(super) has_rates: bool,
+    /// A connection limit that an accepted client exceeds, because the request was lenient.
+    pub(super) exceeded: Option<Arc<str>>,
+}
+
+impl Request<'_> {
+    /// Fails while the client, or a loop at its address, has much debt from earlier connections.
+    ///
+    /// RabbitMQ may still move an AMQP 1.0 client to its default vhost, where its debts have arisen. A hold after that
+    /// answer would come too late: the client would have credit, and lose the messages that it sends for it.
+    pub(super) fn check_debts(&self) -> Result<(), Obstacle> {
+        let own = self.names();
+        for names in [&own].into_iter().chain(&own.in_later_vhost()) {
+            for (quota, owner) in self.usage.shares(self.policy, names) {
+                let keys = self.usage.debt_keys(quota, owner, names);
+                if let Some(debt) = self.usage.debts.holding(keys, self.usage.now()) {
+                    let (cause, rule) = (HoldCause::Debt(debt), Arc::clone(&quota.rule));
+                    return Err(Obstacle { cause, rule });
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The places and the rates for the client's standing. Fails if one of its places is not free.
+    pub(super) fn grant(&self) -> Result<Grant, Obstacle> {
+        let standing = self.gate.info().standing;
+        let mut grant = Grant::default();
+        if standing == Standing::Unnamed {
+            return Ok(grant);
+        }
+
+        let names = self.names();
+        let shares = self.usage.shares(self.policy, &names);
+        if let Some(who) = names.identities.first() {
+            self.record_origin(&shares, who);
+        }
+
+        // A client whose new connection replaces its old one needs only one place for both.
+        let holder = self.usage.holder(&names).unwrap_or(self.connection());
+        let is_accepted = standing == Standing::Accepted;
+
+        for (quota, owner) in shares {
+            if quota.kind != QuotaKind::Connections {
+                grant.has_rates = true;
+                // Anybody can send a name, so its owner is charged nothing until the broker has accepted it.
+                if is_accepted {
+                    grant.rates.push(self.rate(quota, owner, &names));
+                }
+                continue;
+            }
+
+            let requested = self.usage.places.request(PlaceRequest {
+                owner,
+                holder,
+                standing,
+                most: quota.amount,
+                leniency: self.leniency,
+            });
+            let place = requested.map_err(|shortage| Obstacle {
+                cause: HoldCause::NoPlace(shortage),
+                rule: Arc::clone(&quota.rule),
+            })?;
+            if place.is_over_limit() && is_accepted {
+                grant.exceeded = Some(Arc::clone(&quota.rule));
+            }
+            grant.places.push(place);
+        }
+
+        Ok(grant)
+    }
+
+    /// Reports if all clients under a default come from the address of this one.
+    fn record_origin(&self, shares: &[(&Quota, u64)], who: &Identity<'_>) {
+        let Some(peer) = who.peer else {
+            return;
+        };
+        // A client without an id is another client on each connection.
+        let id = who.client.ok_or(self.connection());
+        let usage = self.usage;
+        let client = usage.hasher.hash_one((who.user, id));
+
+        for (default, _) in shares.iter().filter(|(quota, _)| quota.is_default()) {
+            if usage.origins.add(default, peer, client, usage.now()) {
+                let rule = Arc::clone(&default.rule);
+                let event = QuotaEvent::new(Restraint::OneAddress, rule, self.policy.mode());
+                self.record.restrained(&event, self.gate);
+            }
+        }
+    }
+
+    /// A rate of the client, with its owner's bucket.
+    fn rate(&self, quota: &Quota, owner: u64, names: &QuotaNames<'_>) -> Rate {
+        // A dry run has buckets of its own, because it charges them in another way.
+        let is_enforced = super::is_enforced(self.policy);
+        let usage = self.usage;
+        let key = |owner: Option<u64>| usage.hasher.hash_one((quota, owner, is_enforced));
+
+        // Owners share the second bucket when the table is full.
+        let keys = [key(Some(owner)), key(None)];
+        let bucket = usage.buckets.get(quota, keys, usage.now());
+        Rate::new(quota, bucket, usage.debt_keys(quota, owner, names), usage)
+    }
+
+    fn names(&self) -> QuotaNames<'_> {
+        let names = self.gate.quota_names();
+        names.expect("a gate that has found names reads frames")
+    }
+
+    fn connection(&self) -> u64 {
+        let (connection, _) = self.record.client();
+        connection
+    }
+}
