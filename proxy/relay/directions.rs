@@ -137,6 +137,17 @@ impl<S: Socket> Directions<S> {
         self.of(side).source().abandon();
     }
 
+    /// See [`Forwarder::left_without_messages`].
+    pub(super) fn client_left_without_messages(
+        &mut self,
+        cx: &mut Context<'_>,
+        gate: &dyn RelayGate,
+    ) -> Option<Reason> {
+        let client = self.sockets.client.as_mut()?;
+        let forwarder = &mut self.forwarders.client;
+        forwarder.left_without_messages(cx, client, gate)
+    }
+
     /// Whether a part of the client's next frame has arrived.
     pub(super) fn is_client_within_frame(&mut self) -> bool {
         self.is_client_within_record() || !self.forwarders.client.is_quiet()

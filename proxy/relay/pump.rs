@@ -404,7 +404,7 @@ impl<S: Socket> Pump<S> {
 
             // Each of these may change what the directions can do, so the later ones wait for the next round.
             let runs_again = self.advance_closing(cx)
-                || self.admission.is_some() && self.reconsider_quotas()
+                || self.admission.is_some() && self.reconsider_quotas(cx)
                 || self.lift_handshake_memory()
                 || self.flush(cx);
             if !runs_again {
@@ -481,12 +481,12 @@ impl<S: Socket> Pump<S> {
 
     /// Lets the admission and the pacer react to the state of the connection; returns whether the directions have to run
     /// again.
-    fn reconsider_quotas(&mut self) -> bool {
+    fn reconsider_quotas(&mut self, cx: &mut Context<'_>) -> bool {
         let (others, mut parts) = self.split();
         let Some(admission) = others.admission else {
             return false;
         };
-        let consequence = admission.advance(&mut parts, others.record, others.handshake);
+        let consequence = admission.advance(cx, &mut parts, others.record, others.handshake);
         let mut runs_again = consequence != Consequence::None;
         let mut deadline = admission.deadline();
 

@@ -17,6 +17,8 @@
 mod hold;
 mod request;
 
+use std::task::Context;
+
 use gate::contract::{FrameRole, Outline, Standing};
 use gate::internal::{RelayEvent, RelayGate, denials};
 use gate::policy::{Mode, Policy};
@@ -131,6 +133,7 @@ impl Admission {
     #[inline]
     pub(super) fn advance<S: Socket>(
         &mut self,
+        cx: &mut Context<'_>,
         parts: &mut ConnectionParts<'_, S>,
         record: &ConnectionRecord,
         handshake: Option<&mut Handshake>,
@@ -138,7 +141,7 @@ impl Admission {
         let mut consequence = Consequence::None;
         if self.is_due(parts.gate) {
             let was_denied = self.is_denied();
-            consequence = self.request(parts, record);
+            consequence = self.request(cx, parts, record);
             if let Some(handshake) = handshake.filter(|_| self.is_denied() != was_denied) {
                 handshake.set_denied(!was_denied);
             }
@@ -274,6 +277,7 @@ impl Admission {
     #[cold]
     fn request<S: Socket>(
         &mut self,
+        cx: &mut Context<'_>,
         parts: &mut ConnectionParts<'_, S>,
         record: &ConnectionRecord,
     ) -> Consequence {
@@ -292,7 +296,20 @@ impl Admission {
                     record.restrained(&event, parts.gate);
                 }
                 grant.rates.iter_mut().for_each(|rate| rate.log_in());
+                let has_waited = matches!(self.state, AdmissionState::Held(_));
                 self.admit(grant, policy, parts);
+
+                // A device that gives up tries again on a new connection. Its dead login would make the broker publish
+                // its Will, and could replace the living one.
+                if has_waited
+                    && self.holds_names()
+                    && let Some(reason) = parts
+                        .directions
+                        .client_left_without_messages(cx, parts.gate)
+                {
+                    self.names = None;
+                    return Consequence::End(Ending::by(Side::Client, reason));
+                }
                 Consequence::RunAgain
             }
             Err(obstacle) => {

@@ -31,6 +31,7 @@ mod source;
 
 use std::task::{Context, Poll, ready};
 
+use gate::contract::FrameKind;
 use gate::internal::{Recorder, RelayGate};
 use gate::{Reason, Side, Step};
 use tokio::task::coop::has_budget_remaining;
@@ -434,6 +435,25 @@ impl<S: Socket> Forwarder<S> {
             self.sink.lose(gate.discard(from, None, ahead));
         }
         self.source.clear()
+    }
+
+    /// How a held client has left, if no message follows its login.
+    #[cold]
+    pub(super) fn left_without_messages(
+        &mut self,
+        cx: &mut Context<'_>,
+        sender: &mut S,
+        gate: &dyn RelayGate,
+    ) -> Option<Reason> {
+        let reason = self.source.find_end(cx, sender)?;
+        let mut rest = self.source.input();
+        while let Some((len, kind)) = gate.frame_kind(rest) {
+            if kind == FrameKind::Payload {
+                return None;
+            }
+            rest = rest.get(len..).unwrap_or_default();
+        }
+        Some(reason)
     }
 
     /// Sends what TLS or WebSocket have to say on their own; returns whether the receiver's socket has failed.

@@ -442,8 +442,33 @@ impl Source {
             Some(memory) => ready!(memory.poll_capacity(cx, held)) - held,
             None => usize::MAX,
         };
-        let most = most.min(room).min(LARGE - held % LARGE);
+        self.poll_add(cx, socket, most.min(room).min(LARGE - held % LARGE))
+    }
 
+    /// Reads what has arrived behind a held login. Returns the end of the stream if that follows closely.
+    #[cold]
+    pub(super) fn find_end(
+        &mut self,
+        cx: &mut Context<'_>,
+        socket: &mut impl Socket,
+    ) -> Option<Reason> {
+        // A denied login with a long token has returned its large buffer, so this must not wait for one.
+        let most = self.buffer.len() + MAX_BEHIND_LOGIN;
+        while self.end.is_none()
+            && let room @ 1.. = most - self.buffer.len()
+            && self.poll_add(cx, socket, room).is_ready()
+        {}
+        self.end
+    }
+
+    /// Reads without asking for the memory of the handshake.
+    #[inline(always)]
+    fn poll_add(
+        &mut self,
+        cx: &mut Context<'_>,
+        socket: &mut impl Socket,
+        most: usize,
+    ) -> Poll<Result<(), Reason>> {
         self.buffer.reserve(most);
         let read = ready!(
             self.buffer
@@ -667,6 +692,8 @@ fn charge_time_slice(cx: &mut Context<'_>, bytes: usize) {
     }
 }
 
+/// Room for the pings and subscriptions of a client that does not wait for its login. More bytes are taken for messages.
+const MAX_BEHIND_LOGIN: usize = 2 << 10;
 /// The smallest payload that is worth splicing.
 const MIN_SPLICED: u64 = 20 << 10;
 /// Splicing saves little in small batches, and a pipe and its pages count against the memory limit.

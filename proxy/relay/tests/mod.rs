@@ -8,6 +8,7 @@ mod ends;
 mod faults;
 mod fixed_gate;
 mod greetings;
+mod holds;
 mod linger;
 mod loops;
 mod losses;

@@ -125,6 +125,22 @@ impl Login {
         }
     }
 
+    /// Closes the client's socket. The result has all that the broker gets from now on.
+    pub(super) fn give_up(self) -> JoinHandle<Vec<u8>> {
+        let (mut bench, broker) = (self.bench, self.broker);
+        drop(bench.client);
+        tokio::spawn(async move {
+            let broker = match broker {
+                None => bench.broker.recv().await,
+                dialled => dialled,
+            };
+            match broker {
+                Some(mut broker) => rest(&mut broker).await,
+                None => Vec::new(),
+            }
+        })
+    }
+
     async fn play(&mut self) {
         while let Some((from, bytes)) = self.steps.next() {
             if from == From::Client {
