@@ -706,9 +706,9 @@ impl<S: Socket> Pump<S> {
         );
 
         for side in SIDES {
-            if let Some(reason) = self
-                .directions
-                .look_after(side, self.shared.memory().budget())
+            let budget = self.shared.memory().budget();
+            if let Some(reason) = self.directions.look_after(side, budget)
+                && !Admission::hides_end(self.admission.as_deref(), side, &mut *self.gate)
             {
                 self.handle(ClosingEvent::PeerDisconnected(side, reason));
             }

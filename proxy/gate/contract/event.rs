@@ -13,6 +13,8 @@ pub enum RelayEvent {
     ReadAheadFull,
     /// The frame with the client's names is held back.
     ClientHeld,
+    /// The broker has closed or broken its connection. Only a connection under a rule about whole clients reports this.
+    BrokerLeft,
     /// The connection has ended in this way.
     Ended(Ending),
 }

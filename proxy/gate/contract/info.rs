@@ -24,6 +24,8 @@ pub struct GateInfo<'a> {
     pub standing: Standing,
     /// Whether the broker has accepted the client, and neither side has closed the connection since.
     pub is_accepted: bool,
+    /// Whether the broker has refused the login, or has left without an answer to it.
+    pub is_refused: bool,
     /// The product and the version that the client has announced.
     pub library: Option<&'a str>,
     /// The largest message that the client may send by the limit it was sent, in bytes.
@@ -50,6 +52,7 @@ impl GateInfo<'_> {
         phase: Phase::Accepted,
         standing: Standing::Unnamed,
         is_accepted: true,
+        is_refused: false,
         library: None,
         advertised: None,
         has_heartbeats: false,

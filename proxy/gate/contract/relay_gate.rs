@@ -154,7 +154,7 @@ pub trait RelayGate: Send {
         false
     }
 
-    /// The rule of `--deny` that matches the client, once its names are known. That holds in a dry run too.
+    /// The rule of `--deny` that matches the client, once its names are known or its login has failed. That holds in a dry run too.
     fn denial(&self) -> Option<Arc<str>> {
         None
     }

@@ -4,7 +4,7 @@
 //! the broker accepts it. With `auto`, frames that no protocol has to read may be as large as messages.
 
 use super::{Breach, Guard};
-use crate::contract::{ControlExcess, Phase, Recorder, Side, VerdictKind};
+use crate::contract::{ControlExcess, Notice, Phase, Recorder, Side, VerdictKind};
 
 /// The handshake of a connection.
 #[derive(Debug, Default)]
@@ -12,6 +12,8 @@ pub(super) struct Admission {
     state: AdmissionState,
     /// Bytes of the client that were forwarded during the handshake.
     passed: usize,
+    /// Whether the broker has refused the login, or has left without an answer to it.
+    is_refused: bool,
 }
 
 /// ```text
@@ -50,6 +52,23 @@ impl Admission {
 }
 
 impl Guard {
+    /// Records that the broker has refused the login, for this reason.
+    #[cold]
+    pub(crate) fn refused_by_broker(&mut self, why: Box<str>) {
+        self.admission.is_refused = true;
+        self.notify(Notice::LoginRefused(why));
+    }
+
+    /// Records the end of the broker's stream. RabbitMQ refuses some libraries in this way.
+    pub(crate) fn broker_left(&mut self) {
+        self.admission.is_refused |= self.admission.state == AdmissionState::Claimed;
+    }
+
+    /// See [`GateInfo::is_refused`](crate::contract::GateInfo::is_refused).
+    pub(super) fn is_refused(&self) -> bool {
+        self.admission.is_refused
+    }
+
     /// Records that the broker has accepted the client.
     pub(crate) fn accept(&mut self) {
         self.admission.state = AdmissionState::Accepted;

@@ -184,8 +184,8 @@ impl Guard {
 
     /// See [`RelayGate::denial`](crate::contract::RelayGate::denial).
     pub(crate) fn denial(&self) -> Option<Arc<str>> {
-        // Further names may follow, unless the handshake can no longer be read.
-        if self.limits.is_none() && self.phase() != Phase::Accepted {
+        // Further names may follow, unless the login has failed or the handshake can no longer be read.
+        if self.limits.is_none() && self.phase() != Phase::Accepted && !self.is_refused() {
             return None;
         }
         self.names
@@ -206,6 +206,7 @@ impl Guard {
                 Some(_) if self.admission.is_accepted() => Standing::Accepted,
                 Some(_) => Standing::Claimed,
             },
+            is_refused: self.is_refused(),
             library: self.library.as_deref().map(Library::name),
             closed_by: self.closed_by(),
             exceeded: self.exceeded.as_deref().copied(),

@@ -57,6 +57,7 @@ impl<P: FrameHandler> RelayGate for P {
             RelayEvent::MessageDelayed => self.stream_mut(Side::Broker).keep_alive.delayed(),
             RelayEvent::ReadAheadFull => self.read_ahead_full(),
             RelayEvent::ClientHeld => self.client_held(),
+            RelayEvent::BrokerLeft => self.guard_mut().broker_left(),
             RelayEvent::Ended(ending) => self.ended(ending),
         }
     }

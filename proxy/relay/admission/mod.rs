@@ -4,6 +4,9 @@
 //! its places. Once it is accepted it takes them, and gets a pacer for its rates. While a request fails, the client is
 //! *held*: the frame with its names stays in the buffer, and the broker does not see it.
 //!
+//! An AMQP client sends its password before its last names. If the broker refuses that password, a denied client waits
+//! for the refusal instead. Holding the password itself would make libraries take a denial for a wrong one, and give up.
+//!
 //! The forwarder only stops when a request is due. The pump then calls [`Admission::advance`], which makes that request.
 //! `request` applies the rules, and `hold` has the times and the reports of a wait.
 //!
@@ -22,7 +25,7 @@ use std::task::Context;
 use gate::contract::{FrameRole, Outline, Standing};
 use gate::internal::{RelayEvent, RelayGate, denials};
 use gate::policy::{Mode, Policy};
-use gate::{Ending, Side, Step};
+use gate::{Ending, PerSide, Side, Step};
 use tokio::time::Instant;
 
 use self::hold::Hold;
@@ -44,8 +47,8 @@ pub(super) struct Admission {
     state: AdmissionState,
     /// One for each connection limit that applies to the client.
     places: Vec<Place>,
-    /// The step that forwards the client's names, until its request has succeeded.
-    names: Option<KeptStep>,
+    /// The steps that wait for a request: the client's with its names, and the broker's with its refusal.
+    kept: PerSide<Option<KeptStep>>,
     /// Whether a dry run has reported a rule of `--deny`.
     has_reported_denial: bool,
 }
@@ -162,28 +165,32 @@ impl Admission {
         }
     }
 
-    /// Whether the forwarder has to ask before and after each step of the client.
+    /// Whether the forwarder has to ask before and after each step of this side.
     #[inline]
-    pub(super) fn watches_steps(&self) -> bool {
-        self.names.is_some() || !self.is_decided()
+    pub(super) fn watches(&self, from: Side) -> bool {
+        self.kept.of(from).is_some() || !self.is_decided()
     }
 
-    /// What the gate may be shown of the client's input. It gets one frame at a time, because the next one may hold the
-    /// names, and nothing may pass behind those.
+    /// What the gate may be shown of a side's input.
     pub(super) fn gate_input(
         &mut self,
+        from: Side,
         input: &[u8],
         gate: &dyn RelayGate,
         inject: &mut Vec<u8>,
     ) -> GateInput {
-        if self.is_due(gate) {
+        if self.stops(from, gate) {
             return GateInput::Step(Step::Wait);
         }
-        if let Some(kept) = self.names.take() {
+        if let Some(kept) = self.kept.of_mut(from).take() {
             *inject = kept.inject;
             return GateInput::Step(kept.step);
         }
+        if from == Side::Broker {
+            return GateInput::Bytes(input.len());
+        }
 
+        // The next frame may hold the names, and nothing may pass behind those. So the gate gets one frame at a time.
         let expects_rates = matches!(
             self.state,
             AdmissionState::Claimed {
@@ -196,22 +203,35 @@ impl Admission {
         }
     }
 
-    /// Keeps a step that would forward the client's names. Returns the step to take now.
+    /// Keeps a step that has made a request due. Returns the step to take now.
     pub(super) fn review(
         &mut self,
+        from: Side,
         step: Step,
         gate: &dyn RelayGate,
         inject: &mut Vec<u8>,
     ) -> Step {
         let moves_bytes = !matches!(step, Step::More(_) | Step::Wait | Step::End(_));
-        if !moves_bytes || !self.is_due(gate) {
+        if !moves_bytes || !self.stops(from, gate) {
             return step;
         }
 
         let inject = std::mem::take(inject);
-        let earlier = self.names.replace(KeptStep { step, inject });
-        debug_assert!(earlier.is_none(), "a held client takes no further step");
+        let earlier = self.kept.of_mut(from).replace(KeptStep { step, inject });
+        debug_assert!(earlier.is_none(), "a held side takes no further step");
         Step::Wait
+    }
+
+    /// Whether the end of a side has to stay unnoticed for now. A broker leaves after its refusal, or in its place, and
+    /// that must not shorten the wait of a denied client.
+    #[cold]
+    pub(super) fn hides_end(admission: Option<&Self>, of: Side, gate: &mut dyn RelayGate) -> bool {
+        admission
+            .filter(|_| of == Side::Broker)
+            .is_some_and(|admission| {
+                gate.handle_event(RelayEvent::BrokerLeft);
+                admission.stops(of, gate)
+            })
     }
 
     /// When a held client asks again.
@@ -224,7 +244,7 @@ impl Admission {
 
     /// Whether the client's names have not reached the broker.
     pub(super) fn holds_names(&self) -> bool {
-        self.names.is_some()
+        self.kept.client.is_some()
     }
 
     /// The rule that holds the client, or has ended its connection.
@@ -252,7 +272,8 @@ impl Admission {
     pub(super) fn is_done(&self) -> bool {
         matches!(self.state, AdmissionState::Admitted)
             && self.places.is_empty()
-            && self.names.is_none()
+            && self.kept.client.is_none()
+            && self.kept.broker.is_none()
     }
 
     /// Whether the client makes no further request.
@@ -262,15 +283,34 @@ impl Admission {
         matches!(self.state, Admitted | Rejected(_) | Expelled(_))
     }
 
+    /// Whether the stream of a side has to wait for [`Admission::advance`].
+    fn stops(&self, from: Side, gate: &dyn RelayGate) -> bool {
+        match from {
+            Side::Client => self.is_due(gate),
+            Side::Broker => self.is_refused_and_denied(gate),
+        }
+    }
+
     /// Whether the client has come further than it has been admitted.
     #[inline]
     fn is_due(&self, gate: &dyn RelayGate) -> bool {
         match self.state {
-            AdmissionState::Unnamed => gate.info().standing > Standing::Unnamed,
+            AdmissionState::Unnamed => {
+                gate.info().standing > Standing::Unnamed || self.is_refused_and_denied(gate)
+            }
             AdmissionState::Claimed { .. } => gate.info().standing > Standing::Claimed,
             AdmissionState::Held(_) => true,
             _ => false,
         }
+    }
+
+    /// Whether the broker has refused a login that `--deny` matches, and the denial has not had its effect yet.
+    fn is_refused_and_denied(&self, gate: &dyn RelayGate) -> bool {
+        let awaits_effect = match self.state {
+            AdmissionState::Unnamed => !self.has_reported_denial,
+            _ => matches!(self.state, AdmissionState::Held(_)),
+        };
+        awaits_effect && gate.info().is_refused && gate.denial().is_some()
     }
 
     /// Admits the client as far as it has come, or holds it.
@@ -307,7 +347,7 @@ impl Admission {
                         .directions
                         .client_left_without_messages(cx, parts.gate)
                 {
-                    self.names = None;
+                    self.kept.client = None;
                     return Consequence::End(Ending::by(Side::Client, reason));
                 }
                 Consequence::RunAgain
@@ -390,14 +430,14 @@ impl Admission {
 
     /// Ends the connection of a client whose hold has expired.
     fn reject(&mut self, obstacle: Obstacle, gate: &mut dyn RelayGate) -> Consequence {
-        self.names = None;
-        let ending = obstacle.ending();
-        let gate_has_words = gate.reject_client(&obstacle.rule, ending);
+        let consequence = match self.kept.client.take() {
+            // The client gets the broker's own refusal, and the connection ends as it would directly.
+            None if gate.info().is_refused => Consequence::RunAgain,
+            _ if gate.reject_client(&obstacle.rule, obstacle.ending()) => Consequence::RunAgain,
+            _ => Consequence::End(obstacle.ending()),
+        };
         self.state = AdmissionState::Rejected(obstacle);
-        match gate_has_words {
-            true => Consequence::RunAgain,
-            false => Consequence::End(ending),
-        }
+        consequence
     }
 
     /// Ends the connection of a client that a reload has denied. Its waiting messages are dropped.

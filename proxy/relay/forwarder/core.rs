@@ -92,7 +92,7 @@ impl Core {
         let step = loop {
             // The gate sees only the frames that may pass now, because it takes what it sees as sent.
             let gate_input = match (&mut admission, &mut self.pacer) {
-                (Some(admission), _) => admission.gate_input(input, gate, inject),
+                (Some(admission), _) => admission.gate_input(self.from, input, gate, inject),
                 (None, Some(pacer)) => pacer.gate_input(cx, input, gate, recorder),
                 (None, None) => GateInput::Bytes(input.len()),
             };
@@ -119,7 +119,7 @@ impl Core {
             };
 
             match (admission, &mut self.pacer) {
-                (Some(admission), _) => break admission.review(step, gate, inject),
+                (Some(admission), _) => break admission.review(self.from, step, gate, inject),
                 (None, Some(pacer)) => pacer.review(step, shown, gate, recorder),
                 (None, None) => {}
             }

@@ -194,7 +194,7 @@ impl<S: Socket> Forwarder<S> {
         let mut inject = Vec::new();
         let recorder = &mut Recorder::new(round.meter, round.observer);
         let admission = round.admission.as_deref_mut();
-        let admission = admission.filter(|it| from == Side::Client && it.watches_steps());
+        let admission = admission.filter(|it| it.watches(from));
         let ruling = self.core.decide(
             round.cx,
             input,
@@ -285,6 +285,9 @@ impl<S: Socket> Forwarder<S> {
             (Arrival::Passed(len), Need::Drop(_)) => self.dropped_unseen(len, round.gate),
             (Arrival::Passed(_), Need::Input) => {
                 unreachable!("the gate sees the bytes that it needs")
+            }
+            (Arrival::End(_), _) if round.hides_end(self.core.from()) => {
+                return self.wait_for(Awaited::Gate, round.cx, sockets);
             }
             (Arrival::End(reason), _) => self.input_ended(reason, round),
         }

@@ -3,8 +3,8 @@
 
 use std::task::Context;
 
-use gate::Meter;
 use gate::internal::{Observer, RelayGate};
+use gate::{Meter, Side};
 
 use crate::memory::TurnMemory;
 use crate::relay::admission::Admission;
@@ -24,6 +24,11 @@ pub(in crate::relay) struct Round<'a, 'b, 'm> {
 impl Round<'_, '_, '_> {
     pub(super) fn report(&mut self, event: ClosingEvent) {
         self.closing.handle(event, self.gate);
+    }
+
+    /// See [`Admission::hides_end`].
+    pub(super) fn hides_end(&mut self, of: Side) -> bool {
+        Admission::hides_end(self.admission.as_deref(), of, self.gate)
     }
 }
 

@@ -119,3 +119,65 @@ async fn a_login_that_was_not_held_passes_although_its_client_has_left() {
         assert!(forwarded.starts_with(&names), "{script:?}");
     }
 }
+
+/// RabbitMQ refuses a password with words or without, and then leaves.
+#[tokio::test(start_paused = true)]
+async fn a_denied_client_with_a_wrong_password_waits_for_its_refusal_and_counts_for_the_rule() {
+    let rules = [
+        "peer:127.0.0.1",
+        "user:alice",
+        "client:meter",
+        "vhost:prod",
+        "user:bob",
+    ];
+    for (script, rule) in cases([Script::Amqp091, Script::Amqp10], rules) {
+        // The vhost follows the password, and so does the container-id of AMQP 1.0.
+        let is_denied = match rule {
+            "client:meter" => script == Script::Amqp091,
+            _ => !["vhost:prod", "user:bob"].contains(&rule),
+        };
+        for has_words in [true, false] {
+            let shared = with_rules(&format!("--deny {rule}"));
+            let (mut bench, mut broker, mut refusal) = script.send_password(&shared, "meter").await;
+            refusal.retain(|_| has_words);
+            broker.write_all(&refusal).await.unwrap();
+            drop(broker);
+
+            let start = Instant::now();
+            let first = bench.client.read_u8().await.ok();
+            let case = format!("{script:?} {rule} {has_words}");
+            assert_eq!(start.elapsed(), CONNECT * u32::from(is_denied), "{case}");
+            let answer = Vec::from_iter(first.into_iter().chain(rest(&mut bench.client).await));
+            assert_eq!(answer, refusal, "{case}");
+            assert_eq!(count(&shared, "denied"), u64::from(is_denied), "{case}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refusal_does_not_wait_in_a_dry_run_or_after_its_denial_is_lifted() {
+    for script in [Script::Amqp091, Script::Amqp10] {
+        let shared = with_rules("--deny user:alice");
+        let (mut bench, mut broker, refusal) = script.send_password(&shared, "meter").await;
+        broker.write_all(&refusal).await.unwrap();
+        let start = Instant::now();
+        sleep(SECOND).await;
+        reload(&shared, "");
+        expect(&mut bench.client, &refusal).await;
+        assert_eq!(start.elapsed(), SECOND, "{script:?}");
+
+        let shared = with_rules("--deny user:alice\n--dry-run");
+        let (mut bench, mut broker, refusal) = script.send_password(&shared, "meter").await;
+        broker.write_all(&refusal).await.unwrap();
+        drop(broker);
+        assert_eq!(rest(&mut bench.client).await, refusal);
+        assert_eq!(start.elapsed(), SECOND, "{script:?}");
+        assert_eq!(count(&shared, "would-deny"), 1, "{script:?}");
+    }
+}
+
+/// The events of this kind under all rules.
+fn count(shared: &Relay, event: &str) -> u64 {
+    let counts = shared.services.metrics.throttled_by_rule();
+    counts.values().filter_map(|it| it.get(event)).sum()
+}

@@ -50,17 +50,36 @@ impl Script {
     /// Plays the greeting until the client has sent this client id, container-id or connection name.
     pub(super) async fn begin(self, shared: &Arc<Relay>, name: &str) -> Login {
         let (before, names, after) = self.greeting(name);
-        let mut login = Login {
-            bench: Setting::default().join(Arc::clone(shared)),
-            broker: None,
-            script: self,
-            steps: before.into_iter(),
-            names,
-        };
-        login.play().await;
-        login.bench.client.write_all(&login.names).await.unwrap();
+        let mut login = self.play(shared, before).await;
+        login.bench.client.write_all(&names).await.unwrap();
+        login.names = names;
         login.steps = after.into_iter();
         login
+    }
+
+    /// Plays an AMQP greeting until the broker has the password of `alice`. Also returns the broker's refusal.
+    pub(super) async fn send_password(
+        self,
+        shared: &Arc<Relay>,
+        name: &str,
+    ) -> (Bench, DuplexStream, Vec<u8>) {
+        let (mut steps, ..) = self.greeting(name);
+        steps.truncate(3);
+        let mut refusal = peers::amqp091::words::close(403, "ACCESS_REFUSED");
+        if self != Self::Amqp091 {
+            steps[0].1 = amqp10::SASL_HEADER.to_vec();
+            steps[1].1 = [amqp10::SASL_HEADER, &amqp10::sasl_mechanisms()].concat();
+            steps.truncate(2);
+            steps.push((From::Client, amqp10::sasl_plain("alice", "secret")));
+            refusal = amqp10::sasl_refusal();
+        }
+
+        let login = self.play(shared, steps).await;
+        (
+            login.bench,
+            login.broker.expect("the relay has dialled"),
+            refusal,
+        )
     }
 
     pub(super) async fn log_in(self, shared: &Arc<Relay>, name: &str) -> Client {
@@ -81,6 +100,18 @@ impl Script {
             Self::Amqp091 => amqp091::publish("t", b"abc", 4_096),
             _ => amqp10::transfer(LINK, number, true, &amqp10::data(b"abc")),
         }
+    }
+
+    async fn play(self, shared: &Arc<Relay>, steps: Steps) -> Login {
+        let mut login = Login {
+            bench: Setting::default().join(Arc::clone(shared)),
+            broker: None,
+            script: self,
+            steps: steps.into_iter(),
+            names: Vec::new(),
+        };
+        login.play().await;
+        login
     }
 
     /// The steps before the frame with the names, that frame, and the steps after it.

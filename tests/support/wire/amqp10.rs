@@ -77,9 +77,30 @@ pub fn open_of(product: &str) -> Vec<u8> {
     performative(OPEN, &fields)
 }
 
+/// sasl-mechanisms that offers PLAIN.
+pub fn sasl_mechanisms() -> Vec<u8> {
+    sasl(0x40, &[symbol("PLAIN")])
+}
+
 /// sasl-init with the mechanism ANONYMOUS.
 pub fn sasl_init() -> Vec<u8> {
-    let mut frame = performative(SASL_INIT, &[symbol("ANONYMOUS")]);
+    sasl(SASL_INIT, &[symbol("ANONYMOUS")])
+}
+
+/// sasl-init with the mechanism PLAIN.
+pub fn sasl_plain(user: &str, password: &str) -> Vec<u8> {
+    let mut response = text(&format!("\0{user}\0{password}"));
+    response[0] = 0xA0;
+    sasl(SASL_INIT, &[symbol("PLAIN"), response])
+}
+
+/// sasl-outcome that refuses the credentials.
+pub fn sasl_refusal() -> Vec<u8> {
+    sasl(0x44, &[vec![0x50, 1]])
+}
+
+fn sasl(code: u8, fields: &[Vec<u8>]) -> Vec<u8> {
+    let mut frame = performative(code, fields);
     frame[5] = 1;
     frame
 }

@@ -48,7 +48,7 @@ impl Connection {
             Method::ConnectionStart => self.guard.read_broker_start(frame),
             Method::ConnectionClose(close) if is_logging_in => {
                 let why = reason(close).unwrap_or_else(|| "no reason given".into());
-                self.guard.notify(Notice::LoginRefused(why));
+                self.guard.refused_by_broker(why);
             }
             Method::Other(CONNECTION_BLOCKED) => {
                 let why = String::from_utf8_lossy(blocked_reason(frame).unwrap_or_default());

@@ -13,7 +13,7 @@ use super::client::{Client, log_in};
 use super::codes::{SERVER_MOVED, USE_ANOTHER_SERVER, refusal_reason};
 use super::connection::Connection;
 use super::{Fault, Halt, LONGEST_PACKET, MessageSize, Stage};
-use crate::contract::{BrokerLimit, Direction, Hints, LimitSign, Notice, Recorder, Side};
+use crate::contract::{BrokerLimit, Direction, Hints, LimitSign, Recorder, Side};
 use crate::guard::Excess;
 use crate::policy::Action;
 use crate::quirks::emqx::DeliveryRefusal;
@@ -119,8 +119,7 @@ impl Connection {
         if code != 0 {
             // A redirect has a notice of its own.
             if !matches!(code, USE_ANOTHER_SERVER | SERVER_MOVED) {
-                self.guard
-                    .notify(Notice::LoginRefused(refusal_reason(code)));
+                self.guard.refused_by_broker(refusal_reason(code));
             }
             // No packet of a refused client may be processed (MQTT 5.0 §3.1.4-6).
             self.disconnected(Side::Broker, Some(refusal_reason(code)));

@@ -15,6 +15,7 @@ mod director;
 mod fates;
 mod figures;
 mod gathering;
+mod holds;
 mod laws;
 mod line;
 mod network;

@@ -9,7 +9,7 @@ use super::super::Halt;
 use super::super::refuse::close;
 use super::super::unexpected;
 use super::{Connection, Layer};
-use crate::contract::{Ending, LoginRefusal, Notice, Reason, Recorder, Side};
+use crate::contract::{Ending, LoginRefusal, Reason, Recorder, Side};
 use crate::guard::Login;
 use crate::protocols::OnUnknown;
 use crate::quirks::amqp10_brokers::BrokerKind;
@@ -85,8 +85,7 @@ impl Connection {
                 } else if !outcome.is_ok() {
                     // The broker has refused the client. Further frames of the client are dropped.
                     self.sides.client.layer = Layer::Closed;
-                    self.guard
-                        .notify(Notice::LoginRefused(sasl_failure(outcome.code)));
+                    self.guard.refused_by_broker(sasl_failure(outcome.code));
                 }
                 self.sides.broker.layer = if hides { Layer::Opaque } else { Layer::Header };
             }
@@ -166,8 +165,7 @@ impl Connection {
             _ => !self.guard.has_reported_login(),
         };
         if is_refusal {
-            self.guard
-                .notify(Notice::LoginRefused(error.to_string().into()));
+            self.guard.refused_by_broker(error.to_string().into());
         }
     }
 

@@ -282,7 +282,8 @@ const CLIENT_ENDS: [End; 5] = [
     End::Oversize,
     End::Malformed,
 ];
-const TRANSPORTS: [Transport; 3] = [Transport::Tcp, Transport::Tls, Transport::WebSocket];
+pub(super) const TRANSPORTS: [Transport; 3] =
+    [Transport::Tcp, Transport::Tls, Transport::WebSocket];
 /// Stands for a protocol without a gate of its own.
 const UNKNOWN: &str = "stomp";
 const INBOX: amqp10::Link = amqp10::Link {
