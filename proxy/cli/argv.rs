@@ -6,6 +6,7 @@
 
 use std::collections::HashMap;
 use std::ffi::{OsStr, OsString};
+use std::iter::Peekable;
 use std::net::SocketAddr;
 
 use super::definitions::{DEFINITIONS, Flag, HELP, Scope, definition};
@@ -99,6 +100,14 @@ impl Splitter {
                 value.extend(words.next_if(|word| word.to_str().is_some_and(is_unit)));
             }
 
+            if let Some(fault) = value
+                .as_deref()
+                .and_then(|it| split_at_comma(flag, it, &mut words))
+            {
+                faults.push(fault);
+                continue;
+            }
+
             match self.read(flag, value) {
                 Ok(flag) => typed.push(flag),
                 Err(fault) => faults.push(fault),
@@ -172,6 +181,34 @@ fn find(word: &OsStr) -> Option<&'static Flag> {
         name => name,
     };
     definition(name).map(|it| &it.flag)
+}
+
+/// Describes a list that has a space beside a comma, and so has become several words. Takes the further words.
+///
+/// Joining them would be a guess, because `user:a, client:b` may also be meant as two rules.
+fn split_at_comma(
+    flag: &Flag,
+    value: &OsStr,
+    words: &mut Peekable<impl Iterator<Item = OsString>>,
+) -> Option<String> {
+    let has_list = matches!(flag.value, Some("RULE" | "SELECTORS" | "SELECTORS=MODE"));
+    let first = value.to_str().filter(|_| has_list)?;
+    let mut joined = first.to_owned();
+    while let Some(word) = words.next_if(|word| {
+        let word = word.to_string_lossy();
+        !word.starts_with('-') && (joined.ends_with(',') || word.starts_with(','))
+    }) {
+        joined += &word.to_string_lossy();
+    }
+
+    let name = flag.name;
+    (joined != first).then(|| {
+        format!(
+            "{name} {}: a space beside a comma ends the value; write {name} {} if all of it has to match, or repeat {name} for separate rules",
+            without_password(first),
+            without_password(&joined),
+        )
+    })
 }
 
 /// Whether a word is the unit of the number before it, as in `1 MiB` without quotation marks.

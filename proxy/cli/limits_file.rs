@@ -26,6 +26,13 @@ impl Invocation {
                     (Vec::new(), vec![fault])
                 }
             };
+            // Its other faults, and those of the further lines, would only quote the zero bytes.
+            if !faults.is_empty() && text.contains('\0') {
+                all.push(format!(
+                    "line {number}: has zero bytes, as UTF-16 without a byte order mark has: save the file as UTF-8"
+                ));
+                break;
+            }
             if flags.len() > 1 {
                 faults.push("there are several flags: use one line for each".to_owned());
             }

@@ -1,7 +1,7 @@
 //! Reads the rules that choose the action for certain clients, and those that only select clients.
 
 use gate::internal::{ClientRule, clients_spec};
-use gate::policy::{ByteSize, Group, OnOversize, Selector};
+use gate::policy::{ByteSize, Group, OnOversize, Selector, network};
 
 use super::problem::parse_each;
 use super::quotas::for_clients;
@@ -46,44 +46,53 @@ pub(super) fn read_clients(
         if let Some(expected) = selectors.find_map(|it| expected(flag, it, groups)) {
             return Err(Problem::new(flag, text, expected));
         }
-        if ends_with_amount(text) {
-            let hint = "the size or rate is read as part of the name; remove it";
-            warnings.push(Warning::rule(&rule.limit().rule, hint.to_owned()));
+        if let Some(value) = rule.selectors().iter().find_map(copied_value) {
+            let hint = format!(
+                "`={value}` is read as part of the name; remove it, because {flag} has no size, rate or duration"
+            );
+            warnings.push(Warning::rule(&rule.limit().rule, hint));
         }
         Ok(ClientRule::like(&rule, ()))
     })
 }
 
 /// What is expected instead of a selector that these flags cannot have.
-fn expected(flag: &str, selector: &Selector, groups: &[Group]) -> Option<&'static str> {
-    match selector {
-        Selector::Address(_) if flag == DENY => Some(
-            "selectors for clients: peer:, client:, user:, group: or vhost:; \
-             to block a topic or a queue, write --limit address:TOPIC=16",
-        ),
-        Selector::Address(_) => {
-            Some("selectors for clients: peer:, client:, user:, group: or vhost:")
+fn expected(flag: &str, selector: &Selector, groups: &[Group]) -> Option<String> {
+    const FOR_CLIENTS: &str = "selectors for clients: peer:, client:, user:, group: or vhost:";
+    let text = selector.to_string();
+    let name = text.trim_start_matches("address:");
+    Some(match selector {
+        Selector::Address(_) if network(name).is_ok() => format!("peer:{name} for an IP address"),
+        Selector::Address(_) if flag == DENY => {
+            format!("{FOR_CLIENTS}; to block a topic or a queue, write --limit address:TOPIC=16")
         }
+        Selector::Address(_) => FOR_CLIENTS.to_owned(),
         Selector::Group(name) if groups.iter().all(|it| it.name != *name) => {
-            Some("a group that --group declares")
+            "a group that --group declares".to_owned()
         }
-        _ => None,
-    }
+        _ => return None,
+    })
 }
 
-/// Whether a rule still has the end of the `--limit`, `--rate` or `--connections` from which it was copied.
-fn ends_with_amount(text: &str) -> bool {
-    let Some((start, value)) = text.rsplit_once('=') else {
-        return false;
-    };
+/// The end of a name that looks like the value of a rule. The line may be a copy of a `--limit` or a `--rate`, or a
+/// denial may be meant to expire.
+fn copied_value(selector: &Selector) -> Option<String> {
+    let text = selector.to_string();
+    let (name, value) = text.rsplit_once('=')?;
 
-    // An attribute of a subject may be a number, as in `CN=7`.
-    let is_exemption = matches!(value, "0" | "none");
-    if start.ends_with(char::is_uppercase) && !is_exemption {
-        return false;
+    // An attribute of a subject may be a number, as in `user:CN=7`.
+    let attribute = name.rsplit([':', '+']).next()?;
+    if SUBJECT_ATTRIBUTES.split(' ').any(|it| it == attribute) {
+        return None;
     }
 
-    value.parse::<ByteSize>().is_ok() || super::quotas::is_rate(value)
+    let amount = value.trim();
+    let is_value = amount.parse::<ByteSize>().is_ok()
+        || super::quotas::is_rate(amount)
+        || cli::duration(amount).is_ok()
+        || cli::on_oversize(amount).is_ok();
+    is_value.then(|| value.to_owned())
 }
 
+const SUBJECT_ATTRIBUTES: &str = "CN C DC GN L O OU SN ST STREET UID postalCode serialNumber";
 pub(super) const DENY: &str = "--deny";

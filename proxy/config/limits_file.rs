@@ -243,7 +243,7 @@ pub(crate) fn read_text_from(source: io::Result<impl Read>) -> Result<Arc<str>, 
     }
     certs::text::decode(&bytes)
         .map(Arc::from)
-        .map_err(|line| format!("line {line}: expected UTF-8"))
+        .map_err(|line| format!("line {line}: expected UTF-8, or UTF-16 with a byte order mark"))
 }
 
 /// The flags of the first list that are not in the second one.

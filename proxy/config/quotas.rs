@@ -187,7 +187,8 @@ fn count(text: &str) -> Result<u64, String> {
 
 /// Selectors that name clients.
 pub(super) fn for_clients(text: &str, groups: &[Group]) -> Result<Vec<Selector>, String> {
-    let selectors = gate::internal::selectors(text).map_err(|fault| fault.to_string())?;
+    let selectors =
+        gate::internal::selectors(text).map_err(|fault| gate::internal::in_client_rule(&fault))?;
     let checked = selectors.iter().map(|selector| match selector {
         Selector::Address(_) => Err(
             "address: is not possible here; use peer:, client:, user:, group: or vhost:".to_owned(),

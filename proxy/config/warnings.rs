@@ -4,11 +4,14 @@
 
 use std::collections::{BTreeSet, HashSet};
 use std::fmt;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
+use certs::text::{clean, is_dash};
 use gate::internal::{AnyRule, lifted_quotas, mistake, shadowed_client_rules, syntaxes_of};
 use gate::policy::{
     AddressSyntax, Limit, Mode, OnOversize, Policy, PolicySpec, Rule, Selector, VhostPattern,
+    network,
 };
 use gate::protocols::amqp10::Presettled;
 use gate::protocols::mqtt::VhostSource;
@@ -169,6 +172,33 @@ fn ambiguous(typed: &TypedFlag) -> Option<Warning> {
     Some(Warning::effect(&format!("{} {value}", typed.flag), &hint))
 }
 
+/// A name that a client can have, but that was more likely copied from a document or from the wrong field of the log.
+fn mistyped(selector: &Selector) -> Option<String> {
+    let text = selector.to_string();
+    let plain = clean(&text).replace(is_dash, "-").replace('\u{A0}', " ");
+    if let Some(odd) = text.chars().find(|&c| !plain.contains(c)) {
+        let code = u32::from(odd);
+        return Some(format!(
+            "the name has a typographic hyphen or another special character (U+{code:04X}); write {plain}"
+        ));
+    }
+
+    let name = text
+        .strip_prefix("client:")
+        .or(text.strip_prefix("user:"))?;
+    let host = name.parse().map(|it: SocketAddr| it.ip().to_string());
+    let host = host.as_deref().unwrap_or(name);
+    let advice = match network(host) {
+        Ok(_) => host,
+        Err(_) if host.replace('*', "0").parse::<Ipv4Addr>().is_ok() => "NETWORK/BITS",
+        Err(_) => return None,
+    };
+    Some(format!(
+        "{}: matches a name, and not an IP address; write peer:{advice}",
+        selector.name()
+    ))
+}
+
 /// The settings that are searched for warnings.
 struct Review<'a> {
     flags: &'a Flags,
@@ -180,7 +210,10 @@ impl Review<'_> {
     fn mistakes(&self, rules: &[impl AnyRule], syntaxes: &[AddressSyntax]) -> Vec<Warning> {
         let warnings = rules.iter().filter_map(|rule| {
             let unmatched = || rule.selectors().iter().find_map(|it| self.unmatched(it));
-            let hint = mistake(rule.selectors(), syntaxes).or_else(unmatched);
+            let mistyped = || rule.selectors().iter().find_map(mistyped);
+            let hint = mistake(rule.selectors(), syntaxes)
+                .or_else(mistyped)
+                .or_else(unmatched);
             Some(Warning::rule(rule.text(), hint?))
         });
         warnings.collect()

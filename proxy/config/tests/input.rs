@@ -54,6 +54,45 @@ fn a_command_line_is_understood_or_corrected() {
 }
 
 #[test]
+fn an_error_in_a_denial_names_its_cause_and_advises_no_wider_rule() {
+    for (value, expected) in [
+        ("user:sensor, client:m7", "--deny user:sensor,client:m7 if"),
+        ("user:sensor , client:m7", "--deny user:sensor,client:m7 if"),
+        ("user:sensor,", "a selector is missing after a comma"),
+        ("user:sensor,camera", "write a rule for each name"),
+        ("client:m7,client:m8", "write a rule for each name"),
+        ("user:CN=m7,O=acme", "such as its CN"),
+        ("meter7", "use peer:, client:, user:"),
+        ("10.8.3.17", "write peer:10.8.3.17"),
+        ("address:10.8.3.17", "peer:10.8.3.17 for an IP address"),
+    ] {
+        let line = format!("--deny {value}");
+        for (code, text) in [output(&format!("--check {line}")), check(&line)] {
+            assert!(code != 0 && text.contains(expected), "{value}: {text}");
+            assert_eq!(text.trim_end().lines().count(), 1, "{text}");
+            assert!(
+                !text.contains('*') && !text.contains(" address:,"),
+                "{text}"
+            );
+        }
+    }
+}
+
+#[test]
+fn utf_16_without_a_byte_order_mark_is_named_once() {
+    for text in [
+        "--deny client:m7\r\n--dry-run\r\n",
+        "# Zähler\n--deny client:m7\n",
+    ] {
+        for unit in [u16::to_le_bytes, u16::to_be_bytes] {
+            let (code, error) = check(Vec::from_iter(text.encode_utf16().flat_map(unit)));
+            assert_eq!((code, error.matches("UTF-16").count()), (78, 1), "{error}");
+            assert!(!error.contains("\\0"), "{error}");
+        }
+    }
+}
+
+#[test]
 fn short_addresses_and_urls_have_their_usual_meaning() {
     let line = "--listen :1 --listen ws://localhost:2 --admin :3 --upstream amqps://broker/prod";
     let (line, faults) = crate::cli::read(line.split(' ').map(Into::into));

@@ -181,6 +181,22 @@ fn an_ambiguous_value_is_accepted_with_a_warning() {
         ("--deny=user:BOB=none", "remove it"),
         ("--deny=user:a=10msg/s", "remove it"),
         ("--deny=user:a=1Mi/s", "remove it"),
+        ("--deny=client:DVES_3C71BF=10msg/s", "`=10msg/s` is read"),
+        ("--deny=user:BOB=1Mi", "`=1Mi` is read"),
+        ("--deny=client:meter7=1h", "no size, rate or duration"),
+        ("--deny=client:a=30min,user:b", "`=30min` is read"),
+        ("--deny=vhost:shop=close", "`=close` is read"),
+        (
+            "--deny=client:meter\u{2011}7",
+            "(U+2011); write client:meter-7",
+        ),
+        ("--limit=address:a\u{2013}b=1Ki", "write address:a-b"),
+        ("--rate=user:a\u{200B}b=1Ki/s", "write user:ab"),
+        ("--deny=client:10.8.3.17", "write peer:10.8.3.17"),
+        ("--deny=user:10.8.3.17:51234", "write peer:10.8.3.17"),
+        ("--deny=client:10.8.0.0/16", "write peer:10.8.0.0/16"),
+        ("--debug-for=client:fd00::7", "write peer:fd00::7"),
+        ("--connections=client:10.8.3.*=1", "write peer:NETWORK"),
         ("--group=*/g=CN=a,O=b", "each attribute"),
         ("--group=*/g=a;b", "comma"),
     ] {
@@ -190,7 +206,10 @@ fn an_ambiguous_value_is_accepted_with_a_warning() {
             "{flag}: {found:?}"
         );
     }
-    let names = warnings("--deny=user:CN=7 --deny=client:site=12/dev7");
+    let names = "user:CN=7 user:serialNumber=7 client:site=12/dev7 client:YWI= client:v1.2.3";
+    let names = Vec::from_iter(names.split(' ').map(|name| format!("--deny={name}")));
+    let names = warnings(&names.join(" "));
+    assert!(!names.concat().contains("peer:"), "{names:?}");
     assert!(!names.concat().contains("remove it"), "{names:?}");
     let month = config("--listen :1 --upstream b:2 --reload-interval=1M").unwrap();
     assert_eq!(month.reload_interval.unwrap().as_secs(), 2_630_016);

@@ -20,7 +20,7 @@ pub use super::matcher::precedence::tie_key;
 pub use super::matcher::rule_set::RuleId;
 pub use super::options::{ClientRules, PolicyOptions, Provenance, build_policy};
 use super::pattern::spelling::{each_name, split_key};
-pub use super::rules::limit_spec::{clients_spec, selectors};
+pub use super::rules::limit_spec::{clients_spec, in_client_rule, selectors};
 pub use super::rules::name::RuleName;
 pub use super::rules::rule::AnyRule;
 pub use super::rules::subject::{AmqpSize, split_user};

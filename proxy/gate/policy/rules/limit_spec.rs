@@ -43,7 +43,7 @@ pub fn group_spec(text: &str) -> Result<Group, LimitSpecError> {
 
 /// An invalid value of `--limit`, `--receive-limit` or `--group`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{flag} {text}: {fault}{}", self.example())]
+#[error("{flag} {text}: {}{}", self.cause(), self.example())]
 pub struct LimitSpecError {
     /// The flag.
     pub flag: &'static str,
@@ -69,10 +69,7 @@ pub enum Fault {
     #[error("`{0}` is not a selector; use peer:, address:, client:, user:, group: or vhost:")]
     NoSelector(String),
     /// The text after a comma is not a selector.
-    #[error(
-        "`{part}` is not a selector, and a comma separates selectors; \
-         match a name that contains a comma with a pattern, such as {pattern}"
-    )]
+    #[error("{}", after_comma(part, &format!("match a name that contains a comma with a pattern, such as {pattern}")))]
     Comma {
         /// The text after the comma.
         part: String,
@@ -120,6 +117,13 @@ impl LimitSpecError {
         }
     }
 
+    fn cause(&self) -> String {
+        match ["--deny", NO_ADVERTISE_TO, "--debug-for"].contains(&self.flag) {
+            true => in_client_rule(&self.fault),
+            false => self.fault.to_string(),
+        }
+    }
+
     /// A valid example that resembles the invalid value. It is empty if the fault already contains one.
     fn example(&self) -> String {
         let error = match &self.fault {
@@ -140,6 +144,33 @@ impl LimitSpecError {
             _ => "user:alice,address:sensors/#=64Ki",
         };
         format!("; a valid example is {} {value}", self.flag)
+    }
+}
+
+/// The text of a fault in a rule about whole clients. Such a rule has no `address:`, and a pattern in place of one name
+/// could deny a whole fleet.
+pub fn in_client_rule(fault: &Fault) -> String {
+    match fault {
+        Fault::NoSelector(part) if network(part.trim()).is_ok() => {
+            format!("`{part}` is not a selector; write peer:{}", part.trim())
+        }
+        Fault::NoSelector(part) => {
+            format!("`{part}` is not a selector; use peer:, client:, user:, group: or vhost:")
+        }
+        Fault::Comma { part, .. } if part.contains('=') => after_comma(
+            part,
+            "write only one attribute of a subject, such as its CN",
+        ),
+        Fault::Comma { part, .. } => after_comma(part, "write a rule for each name"),
+        Fault::Repeated(kind) => format!("`{kind}:` appears twice; write a rule for each name"),
+        _ => fault.to_string(),
+    }
+}
+
+fn after_comma(part: &str, advice: &str) -> String {
+    match part.trim() {
+        "" => "a selector is missing after a comma; add one, or remove that comma".to_owned(),
+        _ => format!("`{part}` is not a selector, and a comma separates selectors; {advice}"),
     }
 }
 
