@@ -7,9 +7,9 @@ use gate::policy::{Identity, Mode, QuotaKind};
 
 use super::MetricRegistry;
 use super::report::connection_line;
-use crate::names::{ConnectionFields, without_signatures};
+use crate::names::{ConnectionFields, bounded, without_signatures};
 use crate::quotas::{Debtor, OpenDebt};
-use crate::traffic::{ProblemKind, Traffic};
+use crate::traffic::{ProblemKind, ProblemReport, Traffic};
 
 /// What a rate, a connection limit or `--deny` has done to a client, or would have in a dry run.
 #[derive(Debug)]
@@ -59,6 +59,28 @@ impl Restraint {
     /// The values of that label for a rule of `--deny`.
     pub(super) fn events_of_denial() -> impl Iterator<Item = &'static str> {
         Self::events(&[Self::Denied])
+    }
+
+    /// The kinds of the problems about a client under a rule. A cause comes before its consequences.
+    pub(crate) fn problem_kinds() -> impl Iterator<Item = &'static str> {
+        let enforced = [
+            Self::Denied,
+            Self::Delayed,
+            Self::Overflow(None),
+            Self::Ended(None),
+            Self::Held,
+            Self::HoldExpired,
+        ];
+        let foreseen = [
+            Self::Denied,
+            Self::Delayed,
+            Self::Overflow(None),
+            Self::Held,
+        ];
+
+        let enforced = enforced.into_iter().map(|it| it.words(Mode::Enforce));
+        let foreseen = foreseen.into_iter().map(|it| it.words(Mode::DryRun));
+        enforced.chain(foreseen).flatten().map(|(_, kind)| kind)
     }
 
     fn events(restraints: &'static [Self]) -> impl Iterator<Item = &'static str> {
@@ -132,20 +154,19 @@ impl QuotaEvent {
             _ => (None, None, None),
         };
         let hint = self.debt.map(|debt| debt_hint(debt.debtor));
-        let detail = match (burst, hint) {
-            (Some(burst), _) => format!("{rule}; {burst} would hold the backlog"),
-            (None, Some(hint)) => format!("{rule}; {hint}"),
-            (None, None) => rule.to_owned(),
-        };
 
         let kind = ProblemKind::Quota(message);
-        match (&self.restraint, &self.backlog) {
-            (Restraint::Delayed, Some(backlog)) => {
-                let problems = traffic.problems();
-                problems.add_with_backlog(kind, fields, &detail, backlog);
-            }
-            _ => traffic.problems().add(kind, fields, &detail),
+        let mut problem = ProblemReport::of_rule(&kind, fields, rule);
+        problem.hint = hint.map(str::to_owned);
+        // Released reports have the proposed burst in the text too.
+        if let Some(burst) = burst {
+            let advice = format!("{burst} would hold the backlog");
+            problem.text = bounded(&format!("{rule}; {advice}")).into_owned();
+            problem.hint = Some(advice);
         }
+        let backlog = self.backlog.as_ref();
+        let backlog = backlog.filter(|_| self.restraint == Restraint::Delayed);
+        traffic.problems().add_restraint(kind, &problem, backlog);
 
         let debt_seconds = self.debt.map(|debt| debt.left.as_secs_f64().ceil() as u64);
         connection_line!(
@@ -175,7 +196,7 @@ impl QuotaEvent {
 
     /// This concerns the configuration, so it names no client, and has no count.
     fn report_one_address(&self, traffic: &Traffic, fields: &ConnectionFields<'_>) {
-        let (message, rule) = ("clients share one address", &*self.rule);
+        let (kind, rule) = (ProblemKind::OneAddress, &*self.rule);
         let hint = "so far, all clients under this default share one allowance; behind a proxy, add \
                     --proxy-protocol-from or --forwarded-for-from, or write a rule for user:* or client:*";
         let nameless = ConnectionFields {
@@ -183,13 +204,14 @@ impl QuotaEvent {
             group: None,
             ..*fields
         };
+        let problem = ProblemReport {
+            text: bounded(&format!("{rule}: {hint}")).into_owned(),
+            hint: Some(hint.to_owned()),
+            ..ProblemReport::of_rule(&kind, &nameless, rule)
+        };
         let problems = traffic.problems();
-        problems.add(
-            ProblemKind::Quota(message),
-            &nameless,
-            &format!("{rule}: {hint}"),
-        );
-        connection_line!(warn, fields, rule, hint, "{message}");
+        problems.add_restraint(kind.clone(), &problem, None);
+        connection_line!(warn, fields, rule, hint, "{kind}");
     }
 }
 

@@ -39,6 +39,8 @@ pub(crate) enum ProblemKind {
         broker: Box<str>,
         hint: Box<str>,
     },
+    /// All clients under a default rate or connection limit come from one IP address.
+    OneAddress,
     /// An event of a rate or a connection limit, by its name.
     Quota(&'static str),
 }
@@ -78,6 +80,7 @@ impl ProblemKind {
             Self::CertificateExpired => "certificate expired",
             Self::CertificateExpiresSoon => "certificate expires soon",
             Self::Mismatch { .. } => "broker handshake failed",
+            Self::OneAddress => "clients share one address",
             Self::Quota(name) => name,
         }
     }

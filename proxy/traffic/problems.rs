@@ -16,7 +16,7 @@ use tracing::warn;
 use super::ProblemKind::{self, Blocked, BrokerRefusedLogin, DroppedAfterDetach, RemoteGuest};
 use super::loops::{FLOOD_RATE, Loop, LoopKind};
 use crate::lock::lock;
-use crate::names::{ConnectionFields, bounded, claimed_client, names};
+use crate::names::{ConnectionFields, bounded, claimed_client, names, without_signatures};
 
 /// The problems, the oldest first.
 #[derive(Debug, Default)]
@@ -93,8 +93,14 @@ pub(crate) struct ProblemReport {
     /// The IP addresses that share a client id.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) peers: Vec<IpAddr>,
-    /// An error, a rule or an address.
+    /// An error, a rule or an address. Scripts compare it with their rules, so further words belong in `hint`.
     pub(crate) text: String,
+    /// The rate, the connection limit or the denial that has caused it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) rule: Option<String>,
+    /// Why that rule has applied the last time, or what to change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) hint: Option<String>,
     /// How often it happened.
     pub(crate) count: u64,
     /// The bytes of a delayed client that wait in sizegate now.
@@ -121,6 +127,8 @@ impl ProblemReport {
             peer: None,
             peers: Vec::new(),
             text: bounded(text).into_owned(),
+            rule: None,
+            hint: None,
             count: 1,
             waiting_bytes: None,
             age_seconds: 0,
@@ -137,6 +145,14 @@ impl ProblemReport {
             claimed_client: claimed_client(fields).map(Into::into),
             peer: Some(fields.peer.ip()),
             ..Self::new(kind.name(), text)
+        }
+    }
+
+    /// A problem that a rule causes. Its text is that rule.
+    pub(crate) fn of_rule(kind: &ProblemKind, fields: &ConnectionFields<'_>, rule: &str) -> Self {
+        Self {
+            rule: Some(without_signatures(rule)),
+            ..Self::of_client(kind, fields, rule)
         }
     }
 
@@ -163,22 +179,23 @@ impl ProblemList {
         self.count(kind, problem);
     }
 
-    /// Records the delay of a client. The problem then follows the bytes that wait.
-    pub(crate) fn add_with_backlog(
+    /// Records a problem from [`ProblemReport::of_rule`]. With the `backlog` of a delay, it follows the bytes that wait.
+    pub(crate) fn add_restraint(
         &self,
         kind: ProblemKind,
-        fields: &ConnectionFields<'_>,
-        text: &str,
-        backlog: &Weak<AtomicUsize>,
+        report: &ProblemReport,
+        backlog: Option<&Weak<AtomicUsize>>,
     ) {
-        let report = ProblemReport::of_client(&kind, fields, text);
         self.count(kind, report.clone());
+        let Some(backlog) = backlog else {
+            return;
+        };
 
         // A connection's bytes belong only to its latest problem.
         for known in lock(&self.0).iter_mut() {
             let is_other = |other: &Weak<_>| other.strong_count() > 0 && !other.ptr_eq(backlog);
             known.backlogs.retain(is_other);
-            if known.report.is_like(&report) {
+            if known.report.is_like(report) {
                 known.backlogs.push(Weak::clone(backlog));
             }
         }
@@ -194,6 +211,7 @@ impl ProblemList {
     ) -> Option<u64> {
         let report = ProblemReport {
             peer: Some(fields.peer.ip()),
+            rule: Some(without_signatures(rule)),
             ..ProblemReport::new(kind.name(), rule)
         };
         if !self.count(kind.clone(), report.clone()) {

@@ -13,7 +13,8 @@ use super::report::{
 use super::search::index_rows;
 use super::text::is_near;
 use crate::names::MARK;
-use crate::traffic::{MARKED, MAX_USERS, MOST_CLIENTS, MOST_MESSAGES, ProblemKind};
+use crate::telemetry::Restraint;
+use crate::traffic::{MARKED, MAX_USERS, MOST_CLIENTS, MOST_MESSAGES, ProblemKind, ProblemReport};
 
 /// Whether sizegate refuses anything.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -46,6 +47,8 @@ pub(crate) fn with_marks(mut full: FullReport) -> FullReport {
         rule.applied = applied(rule).to_owned();
     }
 
+    full.problems.iter_mut().for_each(upgrade);
+
     for group in full.by_user.iter_mut().chain(&mut full.by_client) {
         mark_group(group);
     }
@@ -72,6 +75,23 @@ pub(crate) fn with_marks(mut full: FullReport) -> FullReport {
         index_rows(&mut full);
     }
     full
+}
+
+/// Gives a problem from a sizegate up to 0.1.11 its rule and its hint, which that had only in its text.
+fn upgrade(problem: &mut ProblemReport) {
+    if problem.rule.is_some() || !Restraint::problem_kinds().any(|kind| kind == problem.kind) {
+        return;
+    }
+    let text = problem.text.clone();
+    let (rule, hint) = text.split_once("; ").unzip();
+    let rule = rule.unwrap_or(&text);
+
+    // Only 0.1.11 has added the hint of a debt to the text.
+    if hint.is_some_and(|hint| hint.contains(" is in debt")) {
+        rule.clone_into(&mut problem.text);
+    }
+    problem.rule = Some(rule.to_owned());
+    problem.hint = hint.map(str::to_owned);
 }
 
 fn mark_group(group: &mut GroupReport) {

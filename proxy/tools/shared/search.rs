@@ -434,6 +434,7 @@ fn of_problem(problem: &ProblemReport) -> Terms {
         .chain(terms("peer", problem.peer))
         .chain(terms("peer", &problem.peers))
         .chain(terms("text", [&problem.kind, &problem.text]))
+        .chain(terms("text", &problem.hint))
         .collect()
 }
 

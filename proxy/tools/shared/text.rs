@@ -7,6 +7,7 @@ use unicode_width::UnicodeWidthStr;
 
 use super::draft::size_text;
 use crate::names::is_deceptive;
+use crate::traffic::ProblemReport;
 
 /// A table with a title.
 #[derive(Debug)]
@@ -188,6 +189,14 @@ pub(crate) fn with_backlog(text: &str, waiting_bytes: Option<u64>) -> String {
     match waiting_bytes {
         Some(waiting) => format!("{text}; {} waiting", bytes(waiting)),
         None => text.to_owned(),
+    }
+}
+
+/// The text of a problem, and its hint unless the text has that already.
+pub(crate) fn with_hint(ProblemReport { text, hint, .. }: &ProblemReport) -> String {
+    match hint {
+        Some(hint) if !text.ends_with(hint) => format!("{text}; {hint}"),
+        _ => text.clone(),
     }
 }
 

@@ -301,6 +301,8 @@ impl Loader<'_> {
             peer: problem.peer,
             peers: problem.peers.iter().copied().take(MAX_SHARERS).collect(),
             text: text(&problem.text),
+            rule: problem.rule.clone(),
+            hint: problem.hint.as_deref().map(text),
             count: count(problem.count),
             waiting_bytes: None,
             age_seconds: self.age.as_secs() + u64::from(problem.age),

@@ -261,6 +261,8 @@ fn problem(problem: &ProblemReport) -> format::Problem {
         peer: problem.peer,
         peers: problem.peers.clone(),
         text: problem.text.clone(),
+        rule: problem.rule.clone(),
+        hint: problem.hint.clone(),
         count: problem.count,
         age: seconds(Duration::from_secs(problem.age_seconds)),
     }

@@ -79,7 +79,8 @@ impl<'a> Filter<'a> {
     }
 
     pub(super) fn attention(&self, rows: &'a [Attention]) -> Vec<&'a Attention> {
-        let kept = rows.iter().flat_map(|row| match self.keeps(&row.found_by) {
+        let rows = rows.iter().filter(|row| !row.is_duplicate);
+        let kept = rows.flat_map(|row| match self.keeps(&row.found_by) {
             true => vec![row],
             false => self.attention(&row.by_vhost),
         });

@@ -27,6 +27,8 @@ mod explain;
 #[allow(deprecated, reason = "it tests these items")]
 mod rules_as_sizes;
 mod stored_sizes;
+#[cfg(target_os = "linux")]
+mod top_values;
 
 use std::fs;
 use std::time::SystemTime;

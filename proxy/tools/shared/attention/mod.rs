@@ -3,7 +3,7 @@
 //! One row stands for all refusals of a sender, or for all problems of a kind or of a rule.
 //! A sender is a user, or a client without one.
 
-mod restraints;
+mod problems;
 #[cfg(test)]
 mod tests;
 
@@ -13,14 +13,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use gate::Direction;
 use serde::Serialize;
 
-use self::restraints::Matter;
-use super::links::{indexes, linked};
+use super::links::linked;
 use super::marks::{Standing, percent};
 use super::report::{FullReport, GroupDirection, GroupReport, Mark};
 use super::search::FoundBy;
 use super::text::{bytes, count, exact_limit};
-use crate::cli::counted;
-use crate::traffic::{MAX_OF_KIND, ProblemReport};
 
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Attention {
@@ -35,6 +32,9 @@ pub(crate) struct Attention {
     pub(crate) age_seconds: Option<u64>,
     #[serde(flatten)]
     pub(crate) largest: Option<Measured>,
+    /// The rule of that limit, or the one that has caused the problems.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) rule: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) row: Option<RowIndex>,
     /// Indexes into `oversized`.
@@ -51,6 +51,9 @@ pub(crate) struct Attention {
     /// Whether one of its refusals stands for several clients.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) several_clients: bool,
+    /// Whether an earlier entry has its problems too, so that the views skip it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_duplicate: bool,
 }
 
 /// The most urgent first.
@@ -80,7 +83,6 @@ pub(crate) enum Severity {
 pub(crate) struct Measured {
     pub(super) size: u64,
     limit: u64,
-    rule: String,
 }
 
 /// A row of one of the report's tables.
@@ -94,8 +96,7 @@ pub(crate) enum RowIndex {
 
 /// The list for a report whose rows have their marks and links, the most urgent first.
 pub(super) fn attention(full: &FullReport) -> Vec<Attention> {
-    let mut list = problems(full, &|_| true);
-    divide_by_vhost(&mut list, full);
+    let mut list = problems::findings(full);
     for direction in Direction::ALL {
         let of_senders = senders(full).flat_map(|(index, row)| {
             let rows = of_sender(full, row, direction).into_iter();
@@ -136,6 +137,7 @@ pub(super) fn attention(full: &FullReport) -> Vec<Attention> {
             Reverse(percent),
         )
     });
+    list.extend(problems::hidden_kinds(full, &list));
     list
 }
 
@@ -153,69 +155,6 @@ fn senders(full: &FullReport) -> impl Iterator<Item = (RowIndex, &GroupReport)> 
     users
         .map(|(at, it)| (RowIndex::ByUser(at), it))
         .chain(clients.map(|(at, it)| (RowIndex::ByClient(at), it)))
-}
-
-fn problems(full: &FullReport, is_meant: &dyn Fn(&ProblemReport) -> bool) -> Vec<Attention> {
-    let matters = BTreeSet::from_iter(full.problems.iter().map(Matter::of));
-    let rows = matters.into_iter().filter_map(|matter| {
-        let problems = indexes(&full.problems, |it| {
-            Matter::of(it) == matter && is_meant(it)
-        });
-        let all = linked(&full.problems, &problems);
-        let latest = all.clone().min_by_key(|problem| problem.age_seconds)?;
-        let mut names = BTreeSet::from_iter(all.clone().filter_map(|problem| {
-            problem
-                .client
-                .clone()
-                .or(problem.peer.map(|peer| peer.to_string()))
-        }));
-
-        let mut finding = Attention {
-            // A problem without a client concerns all clients.
-            severity: if names.is_empty() {
-                Severity::Alarm
-            } else {
-                Severity::Warning
-            },
-            name: match names.len() {
-                0 | 1 => names.pop_first().unwrap_or_default(),
-                several if problems.len() >= MAX_OF_KIND => {
-                    format!("at least {}", counted(several, "client"))
-                }
-                several => counted(several, "client"),
-            },
-            summary: latest.kind.clone(),
-            detail: latest.text.clone(),
-            count: all
-                .map(|problem| problem.count)
-                .fold(0, u64::saturating_add),
-            age_seconds: Some(latest.age_seconds),
-            problems,
-            ..Attention::default()
-        };
-        if let Matter::Rule(rule) = matter {
-            restraints::describe(&mut finding, rule, &full.problems);
-        }
-        Some(finding)
-    });
-
-    rows.collect()
-}
-
-/// Gives each finding with problems in several vhosts a part for each of these, which a filter shows instead.
-fn divide_by_vhost(list: &mut [Attention], full: &FullReport) {
-    let vhosts = BTreeSet::from_iter(full.problems.iter().map(|problem| &problem.vhost));
-    for vhost in vhosts {
-        for part in problems(full, &|problem| problem.vhost == *vhost) {
-            let is_whole_of = |whole: &&mut Attention| {
-                whole.problems.len() > part.problems.len()
-                    && part.problems.iter().all(|at| whole.problems.contains(at))
-            };
-            if let Some(whole) = list.iter_mut().find(is_whole_of) {
-                whole.by_vhost.push(part);
-            }
-        }
-    }
 }
 
 /// The refusals of a sender with a row, or else whether it is near its limit.
@@ -241,11 +180,17 @@ fn of_sender(full: &FullReport, row: &GroupReport, direction: Direction) -> Vec<
     let largest = Measured {
         size: way.largest,
         limit: way.traffic.limit,
-        rule: way.traffic.rule.clone(),
     };
     vec![Attention {
         age_seconds: way.largest_age_seconds,
-        ..about_size(kind, &row.name, direction, count, largest)
+        ..about_size(
+            kind,
+            &row.name,
+            direction,
+            count,
+            largest,
+            &way.traffic.rule,
+        )
     }]
 }
 
@@ -305,10 +250,10 @@ fn over_limit(
     let rows = by_kind.into_iter().filter_map(|(kind, refusals)| {
         let messages = linked(&full.oversized, &refusals).map(|it| &it.message);
         let largest = messages.clone().max_by_key(|it| it.size)?;
+        let rule = &largest.rule;
         let largest = Measured {
             size: largest.size,
             limit: largest.limit,
-            rule: largest.rule.clone(),
         };
 
         let listed = messages
@@ -327,6 +272,7 @@ fn over_limit(
                 direction,
                 exact(kind).filter(|count| *count > 0).unwrap_or(listed),
                 largest,
+                rule,
             )
         })
     });
@@ -335,11 +281,7 @@ fn over_limit(
 
 /// The marked rules that no row of the list names. A sender's row only knows the rule of its largest message.
 fn other_marked_rules(full: &FullReport, list: &[Attention]) -> Vec<Attention> {
-    let named = BTreeSet::from_iter(
-        list.iter()
-            .flat_map(|entry| &entry.largest)
-            .map(|largest| &largest.rule),
-    );
+    let named = BTreeSet::from_iter(list.iter().flat_map(|entry| &entry.rule));
     let others = full
         .rules
         .iter()
@@ -355,7 +297,6 @@ fn other_marked_rules(full: &FullReport, list: &[Attention]) -> Vec<Attention> {
         let largest = Measured {
             size,
             limit: rule.limit,
-            rule: rule.rule.clone(),
         };
         Some(Attention {
             row: Some(RowIndex::Rules(at)),
@@ -366,6 +307,7 @@ fn other_marked_rules(full: &FullReport, list: &[Attention]) -> Vec<Attention> {
                 Direction::ToBroker,
                 0,
                 largest,
+                &rule.rule,
             )
         })
     });
@@ -379,6 +321,7 @@ fn about_size(
     direction: Direction,
     messages: u64,
     largest: Measured,
+    rule: &str,
 ) -> Attention {
     let (noun, limit) = match (direction, messages) {
         (Direction::ToBroker, _) => ("", "limit"),
@@ -399,7 +342,7 @@ fn about_size(
         Concern::Problem => unreachable!("a problem has no size"),
     };
 
-    let source = match &*largest.rule {
+    let source = match rule {
         "--max-message-size" | "--max-receive-size" => {
             format!("the default is {}", exact_limit(largest.limit))
         }
@@ -415,6 +358,7 @@ fn about_size(
         detail: format!("{bound}{}; {source}", bytes(largest.size)),
         count: messages,
         largest: Some(largest),
+        rule: Some(rule.to_owned()),
         ..Attention::default()
     }
 }

@@ -3,11 +3,13 @@ use gate::policy::AddressSyntax;
 use serde_json::json;
 
 use crate::tools::test_site::TestSite;
+use crate::tools::top::screen::tests::Desk;
 use crate::traffic::ProblemKind;
 
 fn rows(site: &TestSite) -> Vec<String> {
     let list = site.report().attention.into_iter();
-    list.map(|it| format!("{}: {}: {}", it.name, it.summary, it.detail))
+    list.filter(|it| !it.is_duplicate)
+        .map(|it| format!("{}: {}: {}", it.name, it.summary, it.detail))
         .collect()
 }
 
@@ -156,6 +158,59 @@ fn the_problems_of_one_rate_are_one_row() {
             "b: client held: --connections 1",
         ]
     );
-    let counts = site.report().attention.into_iter().map(|it| it.count);
-    assert_eq!(Vec::from_iter(counts), [2, 1], "each counts its first kind");
+    let list = site.report().attention.into_iter();
+    assert_eq!(
+        json!(Vec::from_iter(
+            list.map(|it| (it.summary, it.name, it.count))
+        )),
+        json!([
+            ["client delayed", "a", 2],
+            ["client held", "b", 1],
+            // The kinds that the first row hides.
+            ["client held", "a", 1],
+            ["connection ended while delayed", "a", 1],
+            ["held client closed", "a", 1],
+            ["read-ahead full", "a", 1],
+        ])
+    );
+
+    let mut desk = Desk::new(site.report());
+    desk.expect("", &["ATTENTION WHO", "a client delayed", "!a client held"]);
+    desk.expect("/user:b\n", &["1 hidden by the filter"]);
+}
+
+#[test]
+fn a_problem_of_an_older_sizegate_gets_its_rule_and_its_hint() {
+    const DEBT: &str = "this client is in debt, because its backlog has passed";
+    const BURST: &str = "9msg/9s would hold the backlog";
+    let site = TestSite::new("");
+    for (kind, text) in [
+        ("client held", format!("--rate 1msg/s; {DEBT}")),
+        (
+            "read-ahead would be full",
+            format!("--rate 2msg/s; {BURST}"),
+        ),
+        ("TLS failed", "no rule; no hint".to_owned()),
+    ] {
+        site.add_problem(ProblemKind::Quota(kind), "a", &text);
+    }
+
+    let problems = site.report().problems.into_iter().rev();
+    assert_eq!(
+        json!(Vec::from_iter(
+            problems.map(|it| (it.text, it.rule, it.hint))
+        )),
+        json!([
+            ["--rate 1msg/s", "--rate 1msg/s", DEBT],
+            [format!("--rate 2msg/s; {BURST}"), "--rate 2msg/s", BURST],
+            ["no rule; no hint", null, null],
+        ])
+    );
+    assert_eq!(
+        rows(&site)[..2],
+        [
+            format!("a: client held: --rate 1msg/s; {DEBT}"),
+            format!("a: read-ahead would be full: --rate 2msg/s; {BURST}"),
+        ]
+    );
 }

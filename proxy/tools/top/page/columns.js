@@ -225,7 +225,7 @@ function subjectLink(report, { row, name }) {
 }
 
 /** @param {Attention} item */
-export const attentionKey = item => [item.kind, item.kind === "problem" ? item.summary : item.name];
+export const attentionKey = item => [item.kind, ...item.kind === "problem" ? [item.summary, item.rule] : [item.name]];
 
 /** @param {Attention} item */
 export const isRefusal = item => item.kind === "refused" || item.kind === "dry run";

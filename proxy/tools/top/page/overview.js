@@ -87,7 +87,7 @@ function attentionList(report, items) {
       item.age_seconds !== undefined && [", ", tag("span", { class: "quiet short" }, ago(item.age_seconds))],
       note(attentionDetail(report, item)));
   });
-  const hidden = report.attention.length - items.length;
+  const hidden = report.attention.filter(item => !item.is_duplicate).length - items.length;
   return [tag("ul", {}, lines), toggle, hidden > 0 && note(`The filter hides ${counted(hidden, "entry", "entries")}.`)];
 }
 

@@ -82,7 +82,8 @@ function resultOf(row) {
 }
 
 /** @type {(problem: Problem) => string} */
-const problemDetail = ({ text, waiting_bytes: waiting }) => waiting ? `${text}; ${bytes(waiting)} waiting` : text;
+const problemDetail = ({ text, hint, waiting_bytes: waiting }) =>
+  [text, hint && !text.endsWith(hint) && hint, waiting && `${bytes(waiting)} waiting`].filter(Boolean).join("; ");
 
 /** @type {(report: Report, label: string, rows: Problem[], most?: number) => Content} */
 export const problemTable = (report, label, rows, most) => table({

@@ -143,6 +143,7 @@ export interface Problem {
   vhost?: string;
   peer: string | null;
   text: string;
+  hint?: string;
   waiting_bytes?: number;
   count: number;
   age_seconds: number;
@@ -168,6 +169,7 @@ export interface Busy extends Findable, Volume {
 
 export interface Attention extends Findable {
   by_vhost?: Attention[];
+  is_duplicate?: boolean;
   several_clients?: boolean;
   kind: "problem" | "refused" | "dry run" | "near" | "too low";
   severity: "alarm" | "warning";

@@ -6,10 +6,13 @@ use gate::Direction;
 
 use super::sheet::Sheet;
 use crate::cli::counted;
+use crate::names::without_signatures;
 use crate::tools::shared::attention::{Attention, RowIndex};
 use crate::tools::shared::links::{indexes, is_row_of, linked};
 use crate::tools::shared::report::{Count, GroupDirection, GroupReport, RuleReport};
-use crate::tools::shared::text::{Heading, age, bytes, count, exact_limit, with_backlog};
+use crate::tools::shared::text::{
+    Heading, age, bytes, count, exact_limit, with_backlog, with_hint,
+};
 use crate::tools::shared::timeline::SlotReport;
 use crate::tools::top::columns::{FROM, USERS, VHOST, WHO};
 use crate::tools::top::query::{Measure, Span};
@@ -191,7 +194,8 @@ impl Details<'_> {
     fn rule(&mut self, rule: &RuleReport) {
         let full = self.scope.full;
         if rule.amount.is_some() {
-            return self.problems(&indexes(&full.problems, |it| it.text.contains(&rule.rule)));
+            let own = Some(without_signatures(&rule.rule));
+            return self.problems(&indexes(&full.problems, |it| it.rule == own));
         }
 
         let senders = if full.has_users {
@@ -292,7 +296,7 @@ impl Details<'_> {
                 "{} ({}): {}",
                 it.kind,
                 joined(circumstances.iter().flatten()),
-                with_backlog(&it.text, it.waiting_bytes)
+                with_backlog(&with_hint(it), it.waiting_bytes)
             );
             self.sheet
                 .field(&format!("{} ago", age(it.age_seconds)), &text);

@@ -3,7 +3,7 @@
 use super::{Listing, Row, Scope, Subject, Tone};
 use crate::tools::shared::attention::{Concern, Severity};
 use crate::tools::shared::report::OversizedReport;
-use crate::tools::shared::text::{age, bytes, count, with_backlog};
+use crate::tools::shared::text::{age, bytes, count, with_backlog, with_hint};
 use crate::tools::top::columns::*;
 use crate::tools::top::query::Span;
 
@@ -29,10 +29,9 @@ pub(crate) fn attention<'a>(scope: &Scope<'a>) -> Listing<'a> {
             Severity::Alarm => Tone::Alarm,
             Severity::Warning => Tone::Warning,
         };
-        // Several rules can have the same kind of problem, and the detail then begins with the rule.
-        let rule = entry.detail.split("; ").find(|part| part.starts_with("--"));
+        // Several rules can have the same kind of problem.
         let stable_key = match entry.kind {
-            Concern::Problem => (&entry.summary, rule),
+            Concern::Problem => (&entry.summary, entry.rule.as_ref()),
             _ => (&entry.name, None),
         };
         Row::new(
@@ -43,7 +42,8 @@ pub(crate) fn attention<'a>(scope: &Scope<'a>) -> Listing<'a> {
         )
     }));
 
-    let title = match all.len().saturating_sub(rows.len()) {
+    let entries = all.iter().filter(|entry| !entry.is_duplicate).count();
+    let title = match entries.saturating_sub(rows.len()) {
         _ if all.is_empty() => "Nothing needs attention.".to_owned(),
         0 => "NEEDS ATTENTION".to_owned(),
         hidden => format!("NEEDS ATTENTION, {hidden} hidden by the filter"),
@@ -96,7 +96,10 @@ pub(crate) fn problems<'a>(scope: &Scope<'a>) -> Listing<'a> {
         let cells = [
             (CLIENT, client.join(" ")),
             (PROBLEM, problem.kind.clone()),
-            (DETAIL, with_backlog(&problem.text, problem.waiting_bytes)),
+            (
+                DETAIL,
+                with_backlog(&with_hint(problem), problem.waiting_bytes),
+            ),
             (COUNT, count(problem.count)),
             (AGO, age(problem.age_seconds)),
         ];
