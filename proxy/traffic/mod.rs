@@ -86,7 +86,7 @@ pub(crate) use note::{COPY_FACTOR, Note, Route};
 pub(crate) use pace::Busiest;
 pub(crate) use peaks::{Peak, Peaks, Sighting};
 pub(crate) use problem_kind::ProblemKind;
-pub(crate) use problems::{MAX_OF_KIND, ProblemReport};
+pub(crate) use problems::{MAX_COUNTED, MAX_OF_KIND, Outdated, ProblemReport};
 pub(crate) use rule_sizes::{DatedSize, MARKED, RuleSizes};
 pub(crate) use sampler::{MAX_UNSAMPLED, RULE_PERIOD};
 pub(crate) use timeline::{Party, Slot, TimelineCopy};

@@ -4,6 +4,9 @@
 //! a block until its last connection is free, and a remote guest until sizegate restarts.
 //! Each kind has a maximum of its own, so a flood of one kind hides no other.
 
+use std::collections::BTreeSet;
+use std::fmt;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Mutex, MutexGuard, Weak};
@@ -33,6 +36,8 @@ struct Problem {
     /// The waiting bytes of each delayed connection. Each entry belongs to an open connection, or to one that has ended
     /// since the problem last happened.
     backlogs: Vec<Weak<AtomicUsize>>,
+    /// Hashes of the clients that its rule has denied; at most [`MAX_COUNTED`].
+    denied: BTreeSet<u64>,
 }
 
 impl Problem {
@@ -43,6 +48,7 @@ impl Problem {
             at: Instant::now(),
             logged_at: None,
             backlogs: Vec::new(),
+            denied: BTreeSet::new(),
         }
     }
 
@@ -59,11 +65,6 @@ impl Problem {
         self.logged_at = recent.or(Some(self.at));
         recent.is_none()
     }
-
-    /// Whether it concerns the configuration, and so does not pass by itself.
-    fn is_lasting(&self) -> bool {
-        self.report.peer.is_none() || self.kind == RemoteGuest
-    }
 }
 
 /// A problem as `sizegate top` shows it.
@@ -79,7 +80,7 @@ pub(crate) struct ProblemReport {
     /// The vhost of that client.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) vhost: Option<String>,
-    /// The name in a refused login. Anybody can claim it, so the problem belongs to no user's row.
+    /// The name in a refused, held or denied login. Anybody can claim it, so the problem belongs to no user's row.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) claimed_name: Option<String>,
     /// The client id of the latest client, if that has claimed a user too and the broker has not accepted it.
@@ -103,6 +104,11 @@ pub(crate) struct ProblemReport {
     pub(crate) hint: Option<String>,
     /// How often it happened.
     pub(crate) count: u64,
+    /// The different clients that a denial has met, up to [`MAX_COUNTED`]. `count` also grows with each retry.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) clients: Option<usize>,
+    #[serde(skip_deserializing, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) clients_is_lower_bound: bool,
     /// The bytes of a delayed client that wait in sizegate now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) waiting_bytes: Option<u64>,
@@ -111,6 +117,26 @@ pub(crate) struct ProblemReport {
     /// The node that has had it, if the facts are from snapshots.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) node: Option<String>,
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub(crate) outdated: Option<Outdated>,
+}
+
+/// Why a problem or a refusal no longer describes the present. Only the maker of a whole report can tell.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub(crate) enum Outdated {
+    #[serde(rename = "ended")]
+    Ended,
+    #[serde(rename = "rule deleted")]
+    RuleDeleted,
+    /// The same selectors, or the default, have another limit now.
+    #[serde(rename = "rule changed")]
+    RuleChanged,
+}
+
+impl fmt::Display for Outdated {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
 }
 
 impl ProblemReport {
@@ -130,6 +156,9 @@ impl ProblemReport {
             rule: None,
             hint: None,
             count: 1,
+            clients: None,
+            clients_is_lower_bound: false,
+            outdated: None,
             waiting_bytes: None,
             age_seconds: 0,
             node: None,
@@ -151,6 +180,7 @@ impl ProblemReport {
     /// A problem that a rule causes. Its text is that rule.
     pub(crate) fn of_rule(kind: &ProblemKind, fields: &ConnectionFields<'_>, rule: &str) -> Self {
         Self {
+            claimed_name: claimed_name(fields),
             rule: Some(without_signatures(rule)),
             ..Self::of_client(kind, fields, rule)
         }
@@ -158,6 +188,17 @@ impl ProblemReport {
 
     pub(crate) fn is(&self, kind: &ProblemKind) -> bool {
         self.kind == kind.name()
+    }
+
+    /// Whether it concerns the configuration, and so does not pass by itself.
+    pub(crate) fn is_lasting(&self) -> bool {
+        self.peer.is_none() || self.is(&RemoteGuest)
+    }
+
+    /// The id of its latest client, unless that is the client's only name.
+    pub(crate) fn id(&self) -> Option<&String> {
+        let id = self.client_id.as_ref().or(self.claimed_client.as_ref());
+        id.filter(|_| self.client_id.is_none() || self.client_id != self.client)
     }
 
     fn is_like(&self, other: &Self) -> bool {
@@ -209,26 +250,32 @@ impl ProblemList {
         fields: &ConnectionFields<'_>,
         rule: &str,
     ) -> Option<u64> {
-        let report = ProblemReport {
-            peer: Some(fields.peer.ip()),
-            rule: Some(without_signatures(rule)),
-            ..ProblemReport::new(kind.name(), rule)
+        // A reload denies accepted clients, and then their logins. Both belong to the rule, and not to a user's row.
+        let login = ConnectionFields {
+            is_accepted: false,
+            ..*fields
         };
-        if !self.count(kind.clone(), report.clone()) {
-            return None;
-        }
+        let report = ProblemReport::of_rule(kind, &login, rule);
+        let is_due = self.count(kind.clone(), report.clone());
 
-        let list = lock(&self.0);
-        let known = list.iter().find(|known| known.report.is_like(&report));
-        Some(known.map_or(1, |known| known.report.count))
+        let mut list = lock(&self.0);
+        let Some(known) = list.iter_mut().find(|known| known.report.is_like(&report)) else {
+            return is_due.then_some(1);
+        };
+        // A login may be denied before its vhost is known, so that tells no clients apart.
+        let client = (fields.identity.user, fields.identity.client, report.peer);
+        if known.denied.len() < MAX_COUNTED {
+            let hasher = BuildHasherDefault::<DefaultHasher>::default();
+            known.denied.insert(hasher.hash_one(client));
+        }
+        is_due.then_some(known.report.count)
     }
 
     /// Records a login that the broker has refused. Its text has the claimed name, so that each view shows that. It has
     /// no client id, because a fleet with an old password would push all other problems out.
     /// Returns whether a warning is due.
     pub(crate) fn add_refused_login(&self, fields: &ConnectionFields<'_>, why: &str) -> bool {
-        let [.., claimed] = names(fields);
-        let claimed_name = claimed.filter(|name| !name.is_empty()).map(String::from);
+        let claimed_name = claimed_name(fields);
         let text = match &claimed_name {
             Some(name) => format!("as {name}: {why}"),
             None => format!("without a name: {why}"),
@@ -333,6 +380,7 @@ impl ProblemList {
         let is_of_kind = |known: &Problem| known.report.is(&kind);
         let mut logged_at = None;
         let mut backlogs = Vec::new();
+        let mut denied = BTreeSet::new();
         if let Some(at) = list.iter().position(|known| known.report.is_like(&report)) {
             let earlier = list.remove(at);
             report.count += earlier.report.count;
@@ -345,6 +393,7 @@ impl ProblemList {
             report.earlier_clients = others.take(MAX_OF_KIND).collect();
             logged_at = earlier.logged_at;
             backlogs = earlier.backlogs;
+            denied = earlier.denied;
         } else if list.iter().filter(|known| is_of_kind(known)).count() >= MAX_OF_KIND
             && let Some(oldest) = list.iter().position(is_of_kind)
         {
@@ -353,6 +402,7 @@ impl ProblemList {
 
         let mut problem = Problem::new(kind, report);
         problem.backlogs = backlogs;
+        problem.denied = denied;
         let is_due = problem.take_warning(logged_at);
         list.push(problem);
         is_due
@@ -402,6 +452,7 @@ impl ProblemList {
         let aged = |problem: &Problem| ProblemReport {
             age_seconds: problem.at.elapsed().as_secs(),
             waiting_bytes: problem.waiting_bytes(),
+            clients: Some(problem.denied.len()).filter(|clients| *clients > 0),
             ..problem.report.clone()
         };
         let mut problems: Vec<_> = self.current().iter().rev().map(aged).collect();
@@ -421,13 +472,20 @@ impl ProblemList {
     fn current(&self) -> MutexGuard<'_, Vec<Problem>> {
         let mut list = lock(&self.0);
         let now = Instant::now();
-        list.retain(|problem| problem.is_lasting() || now < problem.at + KEPT);
+        list.retain(|problem| problem.report.is_lasting() || now < problem.at + KEPT);
         list
     }
+}
+
+fn claimed_name(fields: &ConnectionFields<'_>) -> Option<String> {
+    let [.., claimed] = names(fields);
+    claimed.filter(|name| !name.is_empty()).map(String::from)
 }
 
 /// A client that reconnects must not fill the log.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// The most problems of one kind. With the longest texts, they take 11 KiB.
 pub(crate) const MAX_OF_KIND: usize = 16;
+/// The most clients that a denial counts. Their hashes take about 16 KiB.
+pub(crate) const MAX_COUNTED: usize = 1_000;
 const KEPT: Duration = Duration::from_secs(60 * 60);

@@ -40,7 +40,7 @@ export function busySite() {
     row.sent.hour.refused = 1;
     row.sent.denied.hour.messages = 1;
   }
-  const overDefault = /** @type {const} */ ({ kind: "refused", severity: "alarm", detail: "", limit: MI, rule: DEFAULT });
+  const overDefault = /** @type {const} */ ({ kind: "refused", severity: "alarm", recency: "recent", detail: "", limit: MI, rule: DEFAULT });
   return withTerms({
     search: { terms: [], largest: [], problems: [] },
     denied: { sent: denied(46), received: denied(0) },
@@ -79,9 +79,9 @@ export function busySite() {
         row: { table: "by_user", index: 2 }, refusals: orders.refusals },
       { ...overDefault, name: "sensor", summary: "1 refused", count: 1, age_seconds: 2280, size: 2 * MI,
         row: { table: "by_user", index: 4 }, refusals: [31] },
-      { kind: "problem", severity: "warning", name: "10.7.7.7", summary: "TLS failed", detail: "unknown certificate authority",
+      { kind: "problem", severity: "warning", recency: "recent", name: "10.7.7.7", summary: "TLS failed", detail: "unknown certificate authority",
         count: 9, age_seconds: 20, problems: [1] },
-      { kind: "near", severity: "warning", name: "uploader", summary: "near its limit", detail: "", count: 0,
+      { kind: "near", severity: "warning", recency: "recent", name: "uploader", summary: "near its limit", detail: "", count: 0,
         size: 17.8e6, limit: 20e6, rule: USERS[1].rule, row: { table: "by_user", index: 1 } },
     ],
     full_tables: ["clients", "refusals"],

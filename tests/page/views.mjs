@@ -187,3 +187,27 @@ pageTest("another default names only the messages in the vhost of the filter", a
   await visit.go("/limits", "vhost:iot");
   await visit.has("#effect", "46 of these messages of all clients.");
 });
+
+pageTest("an incident shows its clients, marks what is outdated, and skips the entries for scripts", async (visit, page) => {
+  const { attention, oversized, problems } = visit.report;
+  const problem = { client: null, peer: "10.0.4.9", count: 30, age_seconds: 2 };
+  problems.push(
+    { ...problem, kind: "broker refused login", claimed_name: "sensor", claimed_client: "<b>gw-hall", text: "as sensor: no" },
+    { ...problem, kind: "client id shared", client: "sensor", client_id: "twin", text: "two take turns" },
+    { ...problem, kind: "client denied", clients: 12, text: "--deny user:sensor", outdated: "rule deleted" },
+    { ...problem, kind: "client held", text: "--rate 1msg/s", hint: "this client is in debt" });
+  attention.push({ ...attention[2], summary: "read-ahead full", is_duplicate: true });
+  Object.assign(attention[1], { recency: "ended", outdated: "ended" });
+  attention[2].who = "gw-hall";
+  Object.assign(oversized[1], { rule: "--limit user:orders=2Mi", outdated: "rule changed" });
+  await visit.open();
+  await visit.has("#attention", "the default is 1 MiB; earlier ones met other limits", "38 min ago ended; 2 MiB", "TLS failed gw-hall");
+  assert.deepEqual(await visit.texts("#attention .summary.quiet"), ["1 refused"]);
+  assert.doesNotMatch(await page.innerText("#attention"), /Read-ahead|hides/);
+
+  await visit.go("/problems");
+  assert.deepEqual((await visit.column("Problems", "Client")).slice(3), ["sensor <b>gw-hall", "sensor twin", "12 clients", ""]);
+  await visit.has("main", "rule deleted; --deny user:sensor", "--rate 1msg/s; this client is in debt");
+  await visit.go("/refusals");
+  await visit.has("main", "--limit user:orders=2Mi (rule changed)");
+});

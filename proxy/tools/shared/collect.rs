@@ -386,6 +386,7 @@ fn oversized(oversized: &Oversized) -> OversizedReport {
         message: message(&oversized.message),
         dry_run: oversized.verdict == VerdictKind::WouldDeny,
         several_clients: oversized.has_several_clients,
+        outdated: None,
         found_by: Vec::new(),
         node: oversized.node.clone(),
     }

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::attention::attention;
 use super::links::link_rows;
+use super::recency::mark_outdated;
 use super::report::{
     FullReport, GroupDirection, GroupReport, Latest, Mark, RuleReport, SPAN_SECONDS,
 };
@@ -14,7 +15,9 @@ use super::search::index_rows;
 use super::text::is_near;
 use crate::names::MARK;
 use crate::telemetry::Restraint;
-use crate::traffic::{MARKED, MAX_USERS, MOST_CLIENTS, MOST_MESSAGES, ProblemKind, ProblemReport};
+use crate::traffic::{
+    MARKED, MAX_COUNTED, MAX_USERS, MOST_CLIENTS, MOST_MESSAGES, ProblemKind, ProblemReport,
+};
 
 /// Whether sizegate refuses anything.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -47,7 +50,11 @@ pub(crate) fn with_marks(mut full: FullReport) -> FullReport {
         rule.applied = applied(rule).to_owned();
     }
 
-    full.problems.iter_mut().for_each(upgrade);
+    for problem in &mut full.problems {
+        upgrade(problem);
+        problem.clients_is_lower_bound = problem.clients == Some(MAX_COUNTED);
+    }
+    mark_outdated(&mut full);
 
     for group in full.by_user.iter_mut().chain(&mut full.by_client) {
         mark_group(group);
@@ -175,6 +182,7 @@ fn no_match_notes(full: &FullReport) -> Vec<String> {
     crowded
         .into_iter()
         .chain(full.advertises_limits.then(|| WITHHELD.to_owned()))
+        .chain([IDLE.to_owned()])
         .collect()
 }
 
@@ -212,6 +220,7 @@ fn refused_earlier(way: &GroupDirection) -> Latest<bool> {
 
 pub(crate) const WITHHELD: &str =
     "A client may hold back a message over its limit unseen; see --no-advertise.";
+const IDLE: &str = "A connected client is not listed until it has had a message; see --debug-for.";
 /// Stands for the users of a row that several share.
 pub(super) const MANY_USERS: &str = "(many users)";
 /// Stands for the user of a client that has none.

@@ -6,6 +6,7 @@
 //! | `collect`, `rows`, `address_rows`, `report` | make the facts of `top --json` from these, with the suggestion |
 //! | `marks` | adds the conclusions that both the terminal and the page show |
 //! | `links`, `attention` | find the refusals and problems of each row, and what needs attention |
+//! | `recency` | tells the problems and refusals that are happening from those that have ended |
 //! | `search` | decides by which names a filter finds each row |
 //! | `timeline` | makes the rates and the slots of the report |
 //! | `broker_side` | finds what `suggest` and `plan` say about the broker's own limit and its stored messages |
@@ -22,6 +23,7 @@ pub(super) mod draft;
 pub(super) mod links;
 pub(super) mod marks;
 pub(super) mod observed;
+pub(super) mod recency;
 pub mod report;
 mod rows;
 pub(super) mod search;

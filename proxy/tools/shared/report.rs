@@ -15,7 +15,7 @@ pub use crate::compat::live::LiveFacts;
 use crate::tools::shared::text::json_text;
 pub use crate::traffic::Latest;
 use crate::traffic::RuleSizes;
-use crate::traffic::{ByDirection, Load, ProblemReport, Tally};
+use crate::traffic::{ByDirection, Load, Outdated, ProblemReport, Tally};
 
 /// What an operator wants to know.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -305,6 +305,8 @@ pub(crate) struct OversizedReport {
     /// Whether they are from several clients of the user.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) several_clients: bool,
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub(crate) outdated: Option<Outdated>,
     #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
     pub(crate) found_by: FoundBy,
 

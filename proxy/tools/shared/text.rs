@@ -6,8 +6,9 @@ use serde::Serialize;
 use unicode_width::UnicodeWidthStr;
 
 use super::draft::size_text;
+use crate::cli::counted;
 use crate::names::is_deceptive;
-use crate::traffic::ProblemReport;
+use crate::traffic::{Outdated, ProblemReport};
 
 /// A table with a title.
 #[derive(Debug)]
@@ -197,6 +198,29 @@ pub(crate) fn with_hint(ProblemReport { text, hint, .. }: &ProblemReport) -> Str
     match hint {
         Some(hint) if !text.ends_with(hint) => format!("{text}; {hint}"),
         _ => text.clone(),
+    }
+}
+
+/// The clients that some denials have met, as in `12 clients`; none unless there are several.
+pub(crate) fn client_count<'a>(
+    denials: impl IntoIterator<Item = &'a ProblemReport>,
+) -> Option<String> {
+    let mut clients = 0_usize;
+    let mut bound = "";
+    for denial in denials {
+        clients = clients.saturating_add(denial.clients.unwrap_or(0));
+        if denial.clients_is_lower_bound {
+            bound = "at least ";
+        }
+    }
+    (clients > 1).then(|| format!("{bound}{}", counted(clients, "client")))
+}
+
+/// A text about a problem or a refusal, after the mark of an outdated one. A narrow screen cuts off the end.
+pub(crate) fn with_mark(text: &str, outdated: Option<Outdated>) -> String {
+    match outdated {
+        Some(mark) => format!("{mark}; {text}"),
+        None => text.to_owned(),
     }
 }
 

@@ -277,6 +277,9 @@ pub(super) struct Problem {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) hint: Option<String>,
     pub(super) count: u64,
+    /// The different clients of a denial; none up to 0.1.11.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) clients: Option<usize>,
     pub(super) age: u32,
 }
 

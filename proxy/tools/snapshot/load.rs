@@ -19,8 +19,8 @@ use crate::telemetry::{ClientKey, ClientSums, NotedMessage, Sums};
 use crate::tools::shared::observed::{Observed, Oversized};
 use crate::tools::shared::report::{RuleReport, VolumeReport};
 use crate::traffic::{
-    ClientRow, DatedSize, EarlierStarts, Figures, Latest, MAX_OF_KIND, MAX_SHARERS, Note, Peaks,
-    ProblemReport, RuleSizes, Sighting, SizeClass, Tally, UserSums,
+    ClientRow, DatedSize, EarlierStarts, Figures, Latest, MAX_COUNTED, MAX_OF_KIND, MAX_SHARERS,
+    Note, Peaks, ProblemReport, RuleSizes, Sighting, SizeClass, Tally, UserSums,
 };
 
 /// What the other snapshots and the clock add to one snapshot.
@@ -304,6 +304,9 @@ impl Loader<'_> {
             rule: problem.rule.clone(),
             hint: problem.hint.as_deref().map(text),
             count: count(problem.count),
+            clients: problem.clients.map(|clients| clients.min(MAX_COUNTED)),
+            clients_is_lower_bound: false,
+            outdated: None,
             waiting_bytes: None,
             age_seconds: self.age.as_secs() + u64::from(problem.age),
             node: Some(self.node.to_owned()),

@@ -264,6 +264,7 @@ fn problem(problem: &ProblemReport) -> format::Problem {
         rule: problem.rule.clone(),
         hint: problem.hint.clone(),
         count: problem.count,
+        clients: problem.clients,
         age: seconds(Duration::from_secs(problem.age_seconds)),
     }
 }

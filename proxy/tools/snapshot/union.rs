@@ -12,6 +12,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use gate::internal::RuleName;
 use gate::protocols::Settings;
+use tokio::time::Instant;
 
 use super::format::{Limits, Source};
 use super::load::{Loader, count, text};
@@ -271,7 +272,10 @@ fn add_up(parts: Vec<Observed>) -> Observed {
     all.deliveries = traffic::unite(all.deliveries);
     all.job_copies = traffic::unite(all.job_copies);
 
-    all.oversized.sort_by_key(|it| Reverse(it.message.at));
+    // A snapshot has whole seconds, so within one of these only its order tells which refusal is the latest.
+    let now = Instant::now();
+    let age = |at: Instant| now.saturating_duration_since(at).as_secs();
+    all.oversized.sort_by_key(|it| age(it.message.at));
     all.problems
         .sort_by_key(|it| (it.peer.is_some(), it.age_seconds));
 

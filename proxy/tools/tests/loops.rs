@@ -135,7 +135,7 @@ async fn a_loop_needs_attention_and_blames_no_other_device_of_its_user() {
         "",
         &[
             "10.0.0.9 login flood",
-            "fleet client id shared",
+            "twin client id shared",
             "10.0.0.1 and 10.0.0.2",
         ],
     );

@@ -15,16 +15,24 @@ use serde::Serialize;
 
 use super::links::linked;
 use super::marks::{Standing, percent};
+use super::recency::Recency;
 use super::report::{FullReport, GroupDirection, GroupReport, Mark};
 use super::search::FoundBy;
 use super::text::{bytes, count, exact_limit};
+use crate::traffic::Outdated;
 
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Attention {
     pub(crate) kind: Concern,
     pub(crate) severity: Severity,
+    pub(crate) recency: Recency,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) outdated: Option<Outdated>,
     /// A sender or a rule; empty for a problem of the whole site.
     pub(crate) name: String,
+    /// What the views show instead of that name, which may be that of a whole fleet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) who: Option<String>,
     pub(crate) summary: String,
     pub(crate) detail: String,
     pub(crate) count: u64,
@@ -131,6 +139,7 @@ pub(super) fn attention(full: &FullReport) -> Vec<Attention> {
             .as_ref()
             .and_then(|largest| percent(largest.size, largest.limit));
         (
+            entry.recency,
             entry.severity,
             entry.kind,
             Reverse(entry.count),
@@ -181,7 +190,16 @@ fn of_sender(full: &FullReport, row: &GroupReport, direction: Direction) -> Vec<
         size: way.largest,
         limit: way.traffic.limit,
     };
+    // Refusals that the list has lost are older than its newest one.
+    let newest = full.oversized.first().filter(|_| count > 0);
+    let age = newest.map(|entry| entry.message.age_seconds);
+    let has_ended = age.is_some_and(|age| Recency::of_age(full, age) == Recency::Ended);
     vec![Attention {
+        recency: match has_ended {
+            true => Recency::Ended,
+            false => Recency::Recent,
+        },
+        outdated: has_ended.then_some(Outdated::Ended),
         age_seconds: way.largest_age_seconds,
         ..about_size(
             kind,
@@ -249,11 +267,16 @@ fn over_limit(
 
     let rows = by_kind.into_iter().filter_map(|(kind, refusals)| {
         let messages = linked(&full.oversized, &refusals).map(|it| &it.message);
-        let largest = messages.clone().max_by_key(|it| it.size)?;
-        let rule = &largest.rule;
+        // The list has the newest first.
+        let latest = full.oversized.get(*refusals.first()?)?;
+        // The largest message may have met another rule, which does not explain what is refused now.
+        let rule = &latest.message.rule;
+        let under_rule = messages.clone().filter(|it| it.rule == *rule);
+        let has_other_rules = messages.clone().any(|it| it.rule != *rule);
+        let largest = under_rule.max_by_key(|it| it.size)?;
         let largest = Measured {
             size: largest.size,
-            limit: largest.limit,
+            limit: latest.message.limit,
         };
 
         let listed = messages
@@ -262,8 +285,10 @@ fn over_limit(
             .fold(0, u64::saturating_add);
         let several_clients = linked(&full.oversized, &refusals).any(|entry| entry.several_clients);
 
-        Some(Attention {
+        let mut entry = Attention {
             several_clients,
+            recency: Recency::of_refusal(full, latest),
+            outdated: latest.outdated,
             age_seconds: messages.map(|it| it.age_seconds).min(),
             refusals,
             ..about_size(
@@ -274,7 +299,11 @@ fn over_limit(
                 largest,
                 rule,
             )
-        })
+        };
+        if has_other_rules {
+            entry.detail += "; earlier ones met other limits";
+        }
+        Some(entry)
     });
     rows.collect()
 }

@@ -6,10 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Attention, Severity};
 use crate::cli::counted;
+use crate::names::MARK;
 use crate::telemetry::Restraint;
 use crate::tools::shared::links::linked;
+use crate::tools::shared::recency::Recency;
 use crate::tools::shared::report::FullReport;
-use crate::tools::shared::text::{with_backlog, with_hint};
+use crate::tools::shared::text::{client_count, with_backlog, with_hint};
 use crate::traffic::{MAX_OF_KIND, ProblemReport};
 
 /// What the problems of one finding have in common.
@@ -42,8 +44,8 @@ pub(super) fn findings(full: &FullReport) -> Vec<Attention> {
         }
         let parts = parts.into_values();
         Some(Attention {
-            by_vhost: parts.filter_map(|own| finding(all, matter, own)).collect(),
-            ..finding(all, matter, indexes)?
+            by_vhost: parts.filter_map(|own| finding(full, matter, own)).collect(),
+            ..finding(full, matter, indexes)?
         })
     });
     wholes.collect()
@@ -64,19 +66,20 @@ pub(super) fn hidden_kinds(full: &FullReport, findings: &[Attention]) -> Vec<Att
     let entries = by_kind.filter_map(|(kind, indexes)| {
         Some(Attention {
             is_duplicate: true,
-            ..finding(all, Matter::Kind(kind), indexes)?
+            ..finding(full, Matter::Kind(kind), indexes)?
         })
     });
     entries.collect()
 }
 
-fn finding(all: &[ProblemReport], matter: Matter<'_>, indexes: Vec<usize>) -> Option<Attention> {
-    let problems = Vec::from_iter(linked(all, &indexes));
+fn finding(full: &FullReport, matter: Matter<'_>, indexes: Vec<usize>) -> Option<Attention> {
+    let problems = Vec::from_iter(linked(&full.problems, &indexes));
     let latest = problems.iter().min_by_key(|problem| problem.age_seconds)?;
-    let mut names = BTreeSet::from_iter(problems.iter().filter_map(|problem| {
-        let peer = problem.peer.map(|peer| peer.to_string());
-        problem.client.clone().or(peer)
-    }));
+    let names = BTreeSet::from_iter(problems.iter().filter_map(|it| name(it, &problems)));
+    let recencies = problems
+        .iter()
+        .map(|it| (Recency::of_problem(full, it), it));
+    let (recency, most_current) = recencies.min_by_key(|(recency, _)| *recency)?;
 
     let mut finding = Attention {
         // A problem without a client concerns all clients.
@@ -85,20 +88,33 @@ fn finding(all: &[ProblemReport], matter: Matter<'_>, indexes: Vec<usize>) -> Op
             false => Severity::Warning,
         },
         name: match names.len() {
-            0 | 1 => names.pop_first().unwrap_or_default(),
+            0 | 1 => names.first().cloned().unwrap_or_default(),
             several if problems.len() >= MAX_OF_KIND => {
                 format!("at least {}", counted(several, "client"))
             }
             several => counted(several, "client"),
         },
+        recency,
+        outdated: most_current.outdated,
         summary: latest.kind.clone(),
         detail: latest.text.clone(),
         rule: latest.rule.clone(),
         age_seconds: Some(latest.age_seconds),
         ..Attention::default()
     };
-    if let Matter::Rule(rule) = matter {
-        describe_rule(&mut finding, rule, &problems);
+    match (matter, latest.id()) {
+        (Matter::Rule(rule), _) => describe_rule(&mut finding, rule, &problems),
+        (Matter::Kind(_), None) => {}
+        // A narrow screen has room for one name, and only the id singles the device out.
+        (Matter::Kind(_), Some(id)) => {
+            let is_other =
+                |it: &&ProblemReport| it.id() != Some(id) || !it.earlier_clients.is_empty();
+            finding.who = Some(match problems.iter().any(is_other) {
+                true if names.len() > 1 => format!("{id} ({})", finding.name),
+                true => format!("{id} and others"),
+                false => id.clone(),
+            });
+        }
     }
 
     // A login that was held and then closed has two problems, but was held only once.
@@ -106,6 +122,25 @@ fn finding(all: &[ProblemReport], matter: Matter<'_>, indexes: Vec<usize>) -> Op
     finding.count = of_summary.map(|it| it.count).fold(0, u64::saturating_add);
     finding.problems = indexes;
     Some(finding)
+}
+
+/// The name by which the client of a problem is counted among those of its finding.
+fn name(problem: &ProblemReport, all: &[&ProblemReport]) -> Option<String> {
+    // A debtor is delayed after the broker has accepted it, and held before. Both are the same client.
+    let is_same = |accepted: &&&ProblemReport| match (&accepted.client, &problem.claimed_name) {
+        (None, _) => false,
+        (Some(name), Some(claim)) => match claim.strip_suffix(MARK) {
+            Some(start) => name.starts_with(start),
+            None => name == claim,
+        },
+        // Up to 0.1.11, a held login has only its IP address.
+        (Some(_), None) => accepted.peer == problem.peer,
+    };
+    let is_held = problem.client.is_none() && problem.rule.is_some();
+    let named = all.iter().find(is_same).filter(|_| is_held);
+
+    let name = named.map_or(problem, |accepted| accepted).client.clone();
+    name.or(problem.peer.map(|peer| peer.to_string()))
 }
 
 /// Describes a finding about a rule by its first kind of problem, and lists the others.
@@ -130,6 +165,10 @@ fn describe_rule(finding: &mut Attention, rule: &str, problems: &[&ProblemReport
 
     if let Some(selectors) = rule.strip_prefix("--deny ") {
         finding.name = selectors.to_owned();
+        // A dry run may have counted the same clients before.
+        let denials = problems.iter().filter(|it| it.kind == finding.summary);
+        let clients = client_count(denials.copied());
+        finding.who = clients.map(|clients| format!("{selectors} ({clients})"));
     }
 }
 

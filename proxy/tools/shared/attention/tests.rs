@@ -1,16 +1,71 @@
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+
 use gate::Direction::ToClient;
-use gate::policy::AddressSyntax;
+use gate::policy::{AddressSyntax, Mode};
 use serde_json::json;
 
+use crate::names::ConnectionFields;
+use crate::telemetry::{QuotaEvent, Restraint};
+use crate::tools::shared::collect::Suggestion;
+use crate::tools::shared::report::FullReport;
+use crate::tools::snapshot::Snapshots;
 use crate::tools::test_site::TestSite;
-use crate::tools::top::screen::tests::Desk;
-use crate::traffic::ProblemKind;
+use crate::tools::top::once::everything;
+use crate::tools::top::screen::tests::{Desk, expect};
+use crate::traffic::tests::fields_of;
+use crate::traffic::{MAX_COUNTED, ProblemKind};
 
 fn rows(site: &TestSite) -> Vec<String> {
     let list = site.report().attention.into_iter();
     list.filter(|it| !it.is_duplicate)
         .map(|it| format!("{}: {}: {}", it.name, it.summary, it.detail))
         .collect()
+}
+
+/// An accepted client at 10.0.0.`host`. Its user or its id may be empty.
+fn device<'a>(user: &'a str, id: &'a str, host: u8) -> ConnectionFields<'a> {
+    let mut fields = fields_of(user);
+    fields.identity.user = Some(user).filter(|user| !user.is_empty());
+    fields.identity.client = Some(id).filter(|id| !id.is_empty());
+    fields.peer.set_ip([10, 0, 0, host].into());
+    fields
+}
+
+/// That client before the broker has accepted it.
+fn login(device: ConnectionFields<'_>) -> ConnectionFields<'_> {
+    ConnectionFields {
+        is_accepted: false,
+        ..device
+    }
+}
+
+/// Reports the event of a rule, and returns the client's backlog.
+fn restrain(
+    site: &TestSite,
+    restraint: Restraint,
+    rule: &str,
+    fields: ConnectionFields<'_>,
+) -> Arc<AtomicUsize> {
+    let backlog = Arc::new(AtomicUsize::new(2_048));
+    let event = QuotaEvent {
+        restraint,
+        backlog: Some(Arc::downgrade(&backlog)),
+        rule: rule.into(),
+        mode: Mode::Enforce,
+        is_logged: true,
+        debt: None,
+    };
+    let services = &site.node.0.services;
+    event.report(&services.metrics, &services.traffic, &fields);
+    backlog
+}
+
+/// The report of the running sizegate, and that of its snapshot.
+fn both_reports(site: &TestSite) -> [FullReport; 2] {
+    let snapshot = Snapshots::of_answer(&site.node.0.snapshot()).unwrap();
+    let stored = snapshot.report(Suggestion::Omitted, None).unwrap();
+    [site.report(), stored]
 }
 
 #[test]
@@ -138,7 +193,7 @@ fn a_client_has_its_own_refusals_and_those_that_it_shares_with_its_user() {
 
 #[test]
 fn the_problems_of_one_rate_are_one_row() {
-    let site = TestSite::new("");
+    let site = TestSite::new("--rate user:a=1msg/s\n--connections 1");
     for (kind, text) in [
         ("held client closed", "--rate user:a=1msg/s; a debt"),
         ("client held", "--rate user:a=1msg/s; a debt"),
@@ -207,10 +262,209 @@ fn a_problem_of_an_older_sizegate_gets_its_rule_and_its_hint() {
         ])
     );
     assert_eq!(
-        rows(&site)[..2],
+        rows(&site)[1..],
         [
             format!("a: client held: --rate 1msg/s; {DEBT}"),
             format!("a: read-ahead would be full: --rate 2msg/s; {BURST}"),
         ]
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_is_happening_comes_before_what_is_recent_and_what_has_ended() {
+    const RATE: &str = "--rate client:meter7=10msg/s";
+    let mut site = TestSite::new(&format!("--max-message-size 1Ki\n{RATE}"));
+    let order = |site: &TestSite| {
+        let list = site.report().attention.into_iter();
+        json!(Vec::from_iter(list.map(|it| (
+            it.name,
+            it.recency,
+            it.outdated
+        ))))
+    };
+    site.node
+        .0
+        .services
+        .traffic()
+        .problems()
+        .add_blocked("disk");
+    let backlog = restrain(&site, Restraint::Delayed, RATE, device("", "meter7", 7));
+    site.send("solved", "c", "t", 2_000);
+    site.add_problem(ProblemKind::Tls, "renewed", "expired");
+    site.skip(50).await;
+    site.send("recent", "c", "t", 2_000);
+    site.send("near", "c", "t", 1_000);
+    site.skip(20).await;
+    site.add_problem(ProblemKind::Malformed, "new", "why");
+
+    assert_eq!(
+        order(&site),
+        json!([
+            ["", "now", null],
+            ["meter7", "now", null],
+            ["new", "now", null],
+            ["recent", "recent", null],
+            ["near", "recent", null],
+            ["solved", "ended", "ended"],
+            ["renewed", "ended", "ended"],
+        ])
+    );
+    let mut desk = Desk::new(site.report());
+    desk.expect("", &["meter7 client delayed", "!solved 1 refused"]);
+    desk.expect("/solved\n", &["solved 1 refused 1m ended; 2Ki"]);
+
+    drop(backlog);
+    assert_eq!(order(&site)[5], json!(["meter7", "ended", "ended"]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn senders_that_the_list_of_refusals_has_lost_end_with_the_others() {
+    let mut site = TestSite::new("--max-message-size 1Ki");
+    (0..40).for_each(|number| site.send(&format!("u{number}"), "c", "t", 2_000));
+    for (seconds, ended) in [(0, 0), (120, 40)] {
+        site.skip(seconds).await;
+        let list = site.report().attention.into_iter();
+        assert_eq!(list.filter(|it| it.outdated.is_some()).count(), ended);
+    }
+}
+
+#[test]
+fn an_entry_whose_rule_is_no_longer_in_force_is_marked_and_comes_last() {
+    let rules = [
+        "--max-message-size 1Ki",
+        "--limit user:deleted=1Ki",
+        "--limit user:raised=1Ki",
+        "--limit user:kept=1Ki",
+        "--deny user:CN=a",
+        "--rate user:b=1msg/s",
+        "--connections user:c=1",
+    ];
+    let mut site = TestSite::new(&rules.join("\n"));
+    for user in ["default", "deleted", "raised", "kept"] {
+        site.send(user, "c", "t", 2_000);
+    }
+    restrain(&site, Restraint::Denied, rules[4], device("CN=a", "", 1));
+    restrain(&site, Restraint::Delayed, rules[5], device("b", "", 2));
+    restrain(&site, Restraint::Held, rules[6], device("c", "", 3));
+    assert!(
+        site.report()
+            .attention
+            .iter()
+            .all(|it| it.outdated.is_none())
+    );
+
+    let changed =
+        "--max-message-size 1Mi\n--limit user:raised=1Mi\n--deny user:CN=z\n--rate user:b=2msg/s";
+    site.node.reload(&[changed, rules[3], rules[6]].join("\n"));
+    for report in both_reports(&site) {
+        let list = report.attention.iter();
+        assert_eq!(
+            json!(Vec::from_iter(list.map(|it| (&it.name, it.outdated)))),
+            json!([
+                ["kept", null],
+                ["c", null],
+                ["default", "rule changed"],
+                ["deleted", "rule deleted"],
+                ["raised", "rule changed"],
+                ["user:CN=a", "rule deleted"],
+                ["b", "rule changed"],
+            ])
+        );
+        expect(
+            &everything(&report, "").join("\n"),
+            &[
+                "rule deleted; --deny user:CN=a",
+                "user:deleted=1Ki refused; rule deleted",
+            ],
+        );
+    }
+}
+
+#[test]
+fn an_entry_names_the_rule_of_its_latest_refusal() {
+    let mut site = TestSite::new("--max-message-size 1Mi\n--limit address:image=16");
+    site.send("camera", "c", "video", 3 << 20);
+    (0..4).for_each(|_| site.send("camera", "c", "image", 500));
+    for report in both_reports(&site) {
+        let entry = &json!(report)["attention"][0];
+        assert_eq!(
+            json!([
+                entry["summary"],
+                entry["size"],
+                entry["limit"],
+                entry["rule"]
+            ]),
+            json!(["5 refused", 500, 16, "--limit address:image=16"])
+        );
+    }
+
+    site.send("camera", "c", "video", 2 << 20);
+    assert_eq!(
+        rows(&site)[0],
+        "camera: 6 refused: up to 3Mi; the default is 1Mi; earlier ones met other limits"
+    );
+}
+
+#[test]
+fn a_narrow_screen_has_the_client_id_of_a_refused_login() {
+    const ID: &str = "building-7-gateway-hall";
+    let site = TestSite::new("");
+    let problems = site.node.0.services.traffic().problems();
+    problems.add_refused_login(&login(device("sensor", ID, 1)), "not authorized");
+    let mut desk = Desk::new(site.report());
+    desk.expect("", &[&format!("{ID} broker refused login")]);
+    desk.expect("2", &[&format!("{ID} 10.0.0.1 broker refused login")]);
+
+    for (host, who) in [(1, "roof and others"), (2, "roof (2 clients)")] {
+        problems.add_refused_login(&login(device("sensor", "roof", host)), "not authorized");
+        Desk::new(site.report()).expect("", &[who]);
+    }
+}
+
+#[test]
+fn a_denial_counts_its_clients_but_not_their_retries() {
+    const RULE: &str = "--deny user:sensor";
+    let site = TestSite::new(RULE);
+    let deny = |fields: ConnectionFields<'_>| restrain(&site, Restraint::Denied, RULE, fields);
+    deny(device("sensor", "d0", 0));
+    let lines = everything(&site.report(), "").join("\n");
+    expect(&lines, &["client denied sensor d0 10.0.0.0"]);
+
+    for number in 0..12 {
+        let id = format!("d{number}");
+        let fields = device("sensor", &id, number / 2);
+        deny(fields);
+        deny(login(fields));
+    }
+    for report in both_reports(&site) {
+        let lines = everything(&report, "client:d3").join("\n");
+        expect(&lines, &["0s 25", "client denied 12 clients --deny"]);
+        Desk::new(report).expect("", &["user:sensor (12 clients) client denied"]);
+    }
+
+    for number in 0..2 * MAX_COUNTED {
+        deny(device("sensor", &number.to_string(), 1));
+    }
+    assert_eq!(site.report().problems[0].clients, Some(MAX_COUNTED));
+    Desk::new(site.report()).expect("2", &["at least 1000 clients client denied"]);
+}
+
+#[test]
+fn a_debtor_that_is_delayed_and_then_held_is_one_client() {
+    const RULE: &str = "--rate 1msg/s";
+    let long = "x".repeat(100);
+    for (delayed, held, name) in [
+        (device("u", "c", 1), device("u", "c", 1), "u"),
+        (device("u", "c", 1), device("u", "c", 2), "u"),
+        (device("", "c", 1), device("", "c", 1), "c"),
+        (device("", "", 1), device("", "", 1), "10.0.0.1"),
+        (device(&long, "", 1), device(&long, "", 1), &long),
+        (device("", "c", 1), device("", "other", 1), "2 clients"),
+    ] {
+        let site = TestSite::new(RULE);
+        restrain(&site, Restraint::Delayed, RULE, delayed);
+        restrain(&site, Restraint::Held, RULE, login(held));
+        restrain(&site, Restraint::HoldExpired, RULE, login(held));
+        assert_eq!(site.report().attention[0].name, name);
+    }
 }

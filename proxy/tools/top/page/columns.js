@@ -34,12 +34,12 @@ export const LIMIT = {
   cell: row => row.limit === undefined ? "–" : limitText(row.limit),
 };
 
-/** @type {Column<{rule?: string}>} */
+/** @type {Column<{rule?: string, outdated?: string}>} */
 export const RULE = {
   heading: "Rule",
   meaning: "The flag that sets the limit. --max-message-size and --max-receive-size are the defaults.",
   value: row => row.rule ?? "",
-  cell: row => row.rule && nameLink("rule", row.rule),
+  cell: ({ rule, outdated }) => rule && [nameLink("rule", rule), outdated && outdated !== "ended" && quiet(` (${outdated})`)],
   layout: "prose",
 };
 
@@ -217,12 +217,21 @@ export function totalOf(report, rows) {
 export const subjectOf = (report, item) => [subjectLink(report, item), severalMark(item)];
 
 /** @type {(report: Report, item: Attention) => Content} */
-function subjectLink(report, { row, name }) {
-  if (!row) return name;
+function subjectLink(report, { row, name, who }) {
+  if (!row) return who ?? name;
   if (row.table === "rules") return nameLink("rule", report.rules[row.index].rule);
   const group = report[row.table][row.index];
   return row.table === "by_user" ? nameLink("user", group.name) : nameLink("client", group.name, group.vhosts[0]);
 }
+
+/**
+ * What has ended is grey, whatever its severity.
+ * @param {Attention} item
+ */
+export const toneOf = item => item.recency === "ended" ? "quiet" : item.severity;
+
+/** @param {{outdated?: string}} row */
+export const outdatedMark = row => row.outdated && [tag("em", {}, row.outdated), "; "];
 
 /** @param {Attention} item */
 export const attentionKey = item => [item.kind, ...item.kind === "problem" ? [item.summary, item.rule] : [item.name]];

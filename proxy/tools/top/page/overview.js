@@ -3,7 +3,7 @@
 /** @import { Content } from "./dom.js" */
 /** @import { Matches } from "./filter.js" */
 /** @import { Attention, Group, Report } from "./report.js" */
-import { VHOST, attentionKey, groupColumns, groupKey, isRefusal, overHeading, subjectOf, totalOf } from "./columns.js";
+import { VHOST, attentionKey, groupColumns, groupKey, isRefusal, outdatedMark, overHeading, subjectOf, toneOf, totalOf } from "./columns.js";
 import { byId, card, joined, note, quiet, render, tag, titled } from "./dom.js";
 import { isFiltered, nothing, rowsAt } from "./filter.js";
 import { shortened, table } from "./table.js";
@@ -82,10 +82,10 @@ function attentionList(report, items) {
   const lines = shown.map(({ row: item, id }) => {
     const tab = isRefusal(item) ? "refusals" : item.kind === "problem" ? "problems" : "limits";
     return tag("li", { "data-key": id },
-      link({ tab }, capitalized(item.summary), { class: `summary ${item.severity}` }),
+      link({ tab }, capitalized(item.summary), { class: `summary ${toneOf(item)}` }),
       item.name && [" ", subjectOf(report, item)],
       item.age_seconds !== undefined && [", ", tag("span", { class: "quiet short" }, ago(item.age_seconds))],
-      note(attentionDetail(report, item)));
+      note(outdatedMark(item), attentionDetail(report, item)));
   });
   const hidden = report.attention.filter(item => !item.is_duplicate).length - items.length;
   return [tag("ul", {}, lines), toggle, hidden > 0 && note(`The filter hides ${counted(hidden, "entry", "entries")}.`)];
@@ -101,7 +101,8 @@ function attentionDetail(report, { size, limit, rule, count: messages, refusals,
   const [only, ...others] = rowsAt(report.oversized, refusals);
   const target = only?.address && !others.length && only.messages === messages ? ` to ${only.address}` : "";
   const reason = isDefault(report, rule) ? `the default is ${limitText(limit)}` : `the rule is ${rule.replace(/^--limit /, "")}`;
-  return `${messages > 1 ? "up to " : ""}${sizeBeside(size, limit)}${target}; ${reason}`;
+  const earlier = others.some(other => other.rule !== rule) ? "; earlier ones met other limits" : "";
+  return `${messages > 1 ? "up to " : ""}${sizeBeside(size, limit)}${target}; ${reason}${earlier}`;
 }
 
 /**

@@ -3,8 +3,8 @@
 /** @import { Content } from "./dom.js" */
 /** @import { Matches } from "./filter.js" */
 /** @import { Oversized, Problem, Report } from "./report.js" */
-import { ADDRESS, LIMIT, PEER, RULE, SIZE, VHOST, WHEN, attentionKey, clientColumn, isRefusal, subjectOf } from "./columns.js";
-import { card, note, quiet, render, tag, titled } from "./dom.js";
+import { ADDRESS, LIMIT, PEER, RULE, SIZE, VHOST, WHEN, attentionKey, clientColumn, isRefusal, outdatedMark, subjectOf, toneOf } from "./columns.js";
+import { card, joined, note, quiet, render, tag, titled } from "./dom.js";
 import { nothing } from "./filter.js";
 import { table } from "./table.js";
 import { nameLink } from "./view.js";
@@ -33,7 +33,7 @@ export function drawRefusals(report, matches) {
           heading: "Messages",
           meaning: `Its messages over their limit ${period(report, "hour")}, including those that the list below lacks.`,
           value: item => item.count,
-          cell: item => tag("strong", { class: item.severity }, item.summary),
+          cell: item => tag("strong", { class: toneOf(item) }, item.summary),
         },
         WHEN, SIZE, LIMIT, RULE,
       ],
@@ -85,25 +85,46 @@ function resultOf(row) {
 const problemDetail = ({ text, hint, waiting_bytes: waiting }) =>
   [text, hint && !text.endsWith(hint) && hint, waiting && `${bytes(waiting)} waiting`].filter(Boolean).join("; ");
 
+/** @type {(report: Report, problem: Problem) => Content} */
+function problemClient(report, problem) {
+  const { client: name, clients = 0 } = problem;
+  if (clients > 1) return `${problem.clients_is_lower_bound ? "at least " : ""}${counted(clients, "client")}`;
+
+  const row = report.by_client.find(other => other.name === name);
+  const isUser = name && report.by_user.some(user => user.user === name);
+  const first = isUser ? nameLink("user", name) : row ? nameLink("client", row.name, row.vhosts[0]) : name ?? problem.claimed_name;
+  const id = problem.client_id === name ? undefined : problem.client_id ?? problem.claimed_client;
+  return joined([first, id, problem.earlier_clients && quiet("(several clients)")].filter(Boolean), " ");
+}
+
 /** @type {(report: Report, label: string, rows: Problem[], most?: number) => Content} */
 export const problemTable = (report, label, rows, most) => table({
   label,
   rows,
-  key: row => [row.kind, row.client, row.vhost, row.text],
+  key: row => [row.kind, row.client, row.vhost, row.text, !row.client && !row.clients && row.peer],
   columns: [
-    { heading: "Problem", meaning: "Most problems are also in the log, with this text as their message.", value: row => row.kind, layout: "prose" },
+    {
+      heading: "Problem",
+      meaning: "Most problems are also in the log, with this text as their message.",
+      value: row => row.kind,
+      cell: row => row.outdated && !row.waiting_bytes ? quiet(row.kind) : row.kind,
+      layout: "prose",
+    },
     WHEN,
     { heading: "Count", meaning: "How often it happened.", value: row => row.count },
-    { heading: "Detail", meaning: "The error, the rule or the address.", value: problemDetail, layout: "prose" },
+    {
+      heading: "Detail",
+      meaning: "The error, the rule or the address. A problem has ended if it has not happened for over a minute.",
+      value: problemDetail,
+      cell: row => [outdatedMark(row), problemDetail(row)],
+      layout: "prose",
+    },
     {
       heading: "Client",
-      meaning: "The user or else the client id, if the broker has accepted the client.",
-      value: row => row.client ?? "",
-      cell: ({ client: name }) => {
-        if (name && report.by_user.some(user => user.user === name)) return nameLink("user", name);
-        const client = report.by_client.find(row => row.name === name);
-        return client ? nameLink("client", client.name, client.vhosts[0]) : name;
-      },
+      meaning: "The user and the client id. Anybody can claim the names in a login that was refused, held or denied.",
+      value: row => row.client ?? row.claimed_name ?? "",
+      cell: row => problemClient(report, row),
+      layout: "prose",
     },
     report.has_vhosts && VHOST, PEER,
   ],

@@ -2,6 +2,7 @@
 
 export type Span = "hour" | "day";
 export type Way = "sent" | "received";
+export type Outdated = "ended" | "rule deleted" | "rule changed";
 export type Count = { messages: number; bytes: number; refused: number };
 export type Volume = { messages: number; bytes: number };
 export type Rate = { bytes_per_second: number; messages_per_second: number };
@@ -122,6 +123,7 @@ export interface Message {
 
 export interface Oversized extends Findable, Message {
   dry_run: boolean;
+  outdated?: Outdated;
   several_clients?: boolean;
 }
 
@@ -144,6 +146,13 @@ export interface Problem {
   peer: string | null;
   text: string;
   hint?: string;
+  client_id?: string;
+  claimed_name?: string;
+  claimed_client?: string;
+  earlier_clients?: string[];
+  clients?: number;
+  clients_is_lower_bound?: boolean;
+  outdated?: Outdated;
   waiting_bytes?: number;
   count: number;
   age_seconds: number;
@@ -170,6 +179,9 @@ export interface Busy extends Findable, Volume {
 export interface Attention extends Findable {
   by_vhost?: Attention[];
   is_duplicate?: boolean;
+  recency: "now" | "recent" | "ended";
+  outdated?: Outdated;
+  who?: string;
   several_clients?: boolean;
   kind: "problem" | "refused" | "dry run" | "near" | "too low";
   severity: "alarm" | "warning";

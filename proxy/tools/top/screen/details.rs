@@ -10,13 +10,11 @@ use crate::names::without_signatures;
 use crate::tools::shared::attention::{Attention, RowIndex};
 use crate::tools::shared::links::{indexes, is_row_of, linked};
 use crate::tools::shared::report::{Count, GroupDirection, GroupReport, RuleReport};
-use crate::tools::shared::text::{
-    Heading, age, bytes, count, exact_limit, with_backlog, with_hint,
-};
+use crate::tools::shared::text::{Heading, age, bytes, count, exact_limit};
 use crate::tools::shared::timeline::SlotReport;
 use crate::tools::top::columns::{FROM, USERS, VHOST, WHO};
 use crate::tools::top::query::{Measure, Span};
-use crate::tools::top::tables::problems::{SEVERAL, result};
+use crate::tools::top::tables::problems::{SEVERAL, client_names, problem_detail, result};
 use crate::tools::top::tables::timeline::{ago, clock, unattributed};
 use crate::tools::top::tables::{Row, Scope, Subject, bound, byte_rate, message_rate, share};
 
@@ -287,8 +285,7 @@ impl Details<'_> {
         });
         for it in linked(&self.scope.full.problems, indexes) {
             let circumstances = [
-                it.client.clone(),
-                it.peer.map(|it| it.to_string()),
+                Some(client_names(it)).filter(|names| !names.is_empty()),
                 it.node.clone(),
                 Some(counted(it.count as usize, "time")),
             ];
@@ -296,7 +293,7 @@ impl Details<'_> {
                 "{} ({}): {}",
                 it.kind,
                 joined(circumstances.iter().flatten()),
-                with_backlog(&with_hint(it), it.waiting_bytes)
+                problem_detail(it)
             );
             self.sheet
                 .field(&format!("{} ago", age(it.age_seconds)), &text);

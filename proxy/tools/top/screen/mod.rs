@@ -123,5 +123,6 @@ fn style_of(tone: Tone) -> Style {
         Tone::Plain => Style::new(),
         Tone::Warning => Style::new().yellow(),
         Tone::Alarm => Style::new().red(),
+        Tone::Faded => Style::new().dim(),
     }
 }

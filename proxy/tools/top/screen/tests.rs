@@ -255,7 +255,8 @@ fn a_filter_finds_each_kind_of_name_in_each_view_and_in_any_case() {
         &[
             "Nothing matches \"10.0.0.2\"",
             "--no-advertise",
-            "!--debug-for",
+            "A connected client is not listed until it has had a message; see --debug-for",
+            "!full",
         ],
     );
     desk.expect("/shop\n6", &["--limit vhost:shop=20MB 20MB", "!uploader"]);

@@ -104,6 +104,8 @@ pub(super) enum Tone {
     Warning,
     /// Over a limit, or another problem.
     Alarm,
+    /// A problem that has ended.
+    Faded,
 }
 
 impl Tone {

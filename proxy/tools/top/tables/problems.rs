@@ -2,18 +2,22 @@
 
 use super::{Listing, Row, Scope, Subject, Tone};
 use crate::tools::shared::attention::{Concern, Severity};
+use crate::tools::shared::recency::Recency;
 use crate::tools::shared::report::OversizedReport;
-use crate::tools::shared::text::{age, bytes, count, with_backlog, with_hint};
+use crate::tools::shared::text::{
+    age, bytes, client_count, count, with_backlog, with_hint, with_mark,
+};
 use crate::tools::top::columns::*;
 use crate::tools::top::query::Span;
+use crate::traffic::{Outdated, ProblemReport};
 
 pub(crate) fn attention<'a>(scope: &Scope<'a>) -> Listing<'a> {
     let all = &scope.full.attention;
     let rows = Vec::from_iter(scope.filter.attention(all).into_iter().map(|entry| {
-        let name = if entry.name.is_empty() {
-            "(site)"
-        } else {
-            &entry.name
+        let name = match &entry.who {
+            Some(who) => who,
+            None if entry.name.is_empty() => "(site)",
+            None => &entry.name,
         };
         let cells = [
             (
@@ -22,10 +26,11 @@ pub(crate) fn attention<'a>(scope: &Scope<'a>) -> Listing<'a> {
             ),
             (WHAT, entry.summary.clone()),
             (AGO, entry.age_seconds.map_or("-".into(), age)),
-            (DETAIL, entry.detail.clone()),
+            (DETAIL, with_mark(&entry.detail, entry.outdated)),
         ];
 
         let tone = match entry.severity {
+            _ if entry.recency == Recency::Ended => Tone::Faded,
             Severity::Alarm => Tone::Alarm,
             Severity::Warning => Tone::Warning,
         };
@@ -82,24 +87,10 @@ pub(crate) fn problems<'a>(scope: &Scope<'a>) -> Listing<'a> {
     }
 
     let rows = kept.map(|problem| {
-        let peer = problem.peer.map(|peer| peer.to_string());
-        let several = if problem.earlier_clients.is_empty() {
-            ""
-        } else {
-            SEVERAL
-        };
-        let claimed = problem
-            .claimed_client
-            .as_ref()
-            .map(|id| format!("{id}{several}"));
-        let client = Vec::from_iter(problem.client.iter().cloned().chain(claimed).chain(peer));
         let cells = [
-            (CLIENT, client.join(" ")),
+            (CLIENT, client_names(problem)),
             (PROBLEM, problem.kind.clone()),
-            (
-                DETAIL,
-                with_backlog(&with_hint(problem), problem.waiting_bytes),
-            ),
+            (DETAIL, problem_detail(problem)),
             (COUNT, count(problem.count)),
             (AGO, age(problem.age_seconds)),
         ];
@@ -108,12 +99,22 @@ pub(crate) fn problems<'a>(scope: &Scope<'a>) -> Listing<'a> {
             .chain(scope.vhosts(&problem.vhost))
             .chain(problem.node.clone().map(|node| (NODE, node)));
 
-        Row::new(
-            (&problem.kind, client.first(), &problem.vhost, &problem.text),
-            Subject::Cells,
-            Tone::Plain,
-            cells,
-        )
+        // The IP address is that of the latest client, so it only identifies a problem without other names.
+        let peer = problem
+            .peer
+            .filter(|_| problem.client.is_none() && problem.clients.is_none());
+        let key = (
+            &problem.kind,
+            &problem.client,
+            peer,
+            &problem.vhost,
+            &problem.text,
+        );
+        let tone = match Recency::of_problem(scope.full, problem) {
+            Recency::Ended => Tone::Faded,
+            Recency::Now | Recency::Recent => Tone::Plain,
+        };
+        Row::new(key, Subject::Cells, tone, cells)
     });
 
     let time = if scope.full.sources.is_empty() {
@@ -128,15 +129,38 @@ pub(crate) fn problems<'a>(scope: &Scope<'a>) -> Listing<'a> {
             (CLIENT, 0),
             (PROBLEM, 1),
             (NODE, 3),
-            (VHOST, 5),
+            (VHOST, 6),
             (COUNT, 2),
             (AGO, 2),
-            (DETAIL, 4),
+            // A long client id keeps its room.
+            (DETAIL, 5),
         ],
         sorted_by: None,
         total: None,
         rows: rows.collect(),
     }
+}
+
+/// The user, the client id and the IP address of a problem, or else the number of its clients.
+pub(crate) fn client_names(problem: &ProblemReport) -> String {
+    if let Some(clients) = client_count([problem]) {
+        return clients;
+    }
+
+    // The text of a refused login has its claimed name already.
+    let claimed = problem.rule.as_ref().and(problem.claimed_name.as_ref());
+    let user = problem.client.as_ref().or(claimed).cloned();
+    let id = problem.id().map(|id| match problem.earlier_clients[..] {
+        [] => id.clone(),
+        _ => format!("{id}{SEVERAL}"),
+    });
+    let peer = problem.peer.map(|peer| peer.to_string());
+    Vec::from_iter([user, id, peer].into_iter().flatten()).join(" ")
+}
+
+pub(crate) fn problem_detail(problem: &ProblemReport) -> String {
+    let text = with_backlog(&with_hint(problem), problem.waiting_bytes);
+    with_mark(&text, problem.outdated)
 }
 
 pub(crate) fn oversized<'a>(scope: &Scope<'a>) -> Listing<'a> {
@@ -159,7 +183,7 @@ pub(crate) fn oversized<'a>(scope: &Scope<'a>) -> Listing<'a> {
             (SIZE, bytes(message.size)),
             (LIMIT, (scope.limit)(message.limit)),
             (RULE, message.rule.clone()),
-            (RESULT, result(entry).to_owned()),
+            (RESULT, result(entry)),
             (COUNT, count(message.messages)),
             (AGO, age(message.age_seconds)),
         ];
@@ -176,10 +200,10 @@ pub(crate) fn oversized<'a>(scope: &Scope<'a>) -> Listing<'a> {
             &message.rule,
             entry.dry_run,
         );
-        let tone = if entry.dry_run {
-            Tone::Warning
-        } else {
-            Tone::Alarm
+        let tone = match entry.outdated {
+            Some(_) => Tone::Faded,
+            None if entry.dry_run => Tone::Warning,
+            None => Tone::Alarm,
         };
         Row::new(key, Subject::Message(message), tone, cells)
     });
@@ -224,10 +248,15 @@ fn kept_oversized<'a>(scope: &Scope<'a>) -> impl Iterator<Item = &'a OversizedRe
 /// Follows the name of a user whose clients share an entry.
 pub(crate) const SEVERAL: &str = " (several clients)";
 
-pub(crate) fn result(entry: &OversizedReport) -> &'static str {
-    match (entry.dry_run, entry.message.is_repeated) {
+pub(crate) fn result(entry: &OversizedReport) -> String {
+    let result = match (entry.dry_run, entry.message.is_repeated) {
         (true, _) => "dry run",
         (false, true) => "refused; same message again?",
         (false, false) => "refused",
+    };
+    match entry.outdated {
+        // A single message is always in the past.
+        None | Some(Outdated::Ended) => result.to_owned(),
+        Some(change) => format!("{result}; {change}"),
     }
 }
