@@ -20,6 +20,8 @@ pub(crate) struct TestSite {
     pub(crate) syntax: AddressSyntax,
     /// The limit in the answer to each login.
     pub(crate) advertised: Option<u64>,
+    /// The last byte of the IP address of each sender.
+    pub(crate) host: u8,
     connections: HashMap<[String; 3], ConnectionTraffic>,
 }
 
@@ -29,6 +31,7 @@ impl TestSite {
             node: Node::new(limits),
             syntax: AddressSyntax::Topic,
             advertised: Some(1),
+            host: 1,
             connections: HashMap::new(),
         }
     }
@@ -56,6 +59,7 @@ impl TestSite {
         messages: impl IntoIterator<Item = (&'a str, u64)>,
     ) {
         let mut fields = fields_of("");
+        fields.peer.set_ip([10, 0, 0, self.host].into());
         let who = &mut fields.identity;
         [who.vhost, who.user, who.client] =
             names.map(|name| Some(name).filter(|name| !name.is_empty()));

@@ -75,6 +75,7 @@ struct ListedClient {
     index: usize,
     /// The address of its latest connection.
     peer: IpAddr,
+    peers: Peers,
     /// Its weight minus its counts. The weight adds an estimate of the traffic from before the client was
     /// listed, and leaves out that of long ago.
     handicap: Weight,
@@ -88,9 +89,41 @@ struct ListedClient {
 #[derive(Debug)]
 pub(crate) struct ClientRow {
     pub(crate) sums: ClientSums,
+    pub(crate) peers: Peers,
     pub(crate) peaks: Peaks,
     pub(crate) busiest: Busiest,
     pub(crate) recent: Recent,
+}
+
+/// The latest IP addresses of a client, the oldest first. Several devices may have the same names.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Peers(Vec<IpAddr>);
+
+impl Peers {
+    fn add(&mut self, peer: IpAddr) {
+        self.0.retain(|known| *known != peer);
+        if self.0.len() == MAX_PEERS {
+            self.0.remove(0);
+        }
+        self.0.push(peer);
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = IpAddr> {
+        self.0.iter().copied()
+    }
+
+    /// False if some may have been dropped, and for a snapshot up to 0.1.11, which has none.
+    pub(crate) fn is_complete(&self) -> bool {
+        (1..MAX_PEERS).contains(&self.0.len())
+    }
+}
+
+impl FromIterator<IpAddr> for Peers {
+    fn from_iter<All: IntoIterator<Item = IpAddr>>(all: All) -> Self {
+        let mut peers = Self::default();
+        all.into_iter().for_each(|peer| peers.add(peer));
+        peers
+    }
 }
 
 /// The messages of a listed client.
@@ -248,6 +281,7 @@ impl ListedClients {
         let mut list = lock(&self.list);
         if let Some(listed) = list.get_mut(&client) {
             listed.peer = peer;
+            listed.peers.add(peer);
             listed.presence = presence.cloned().or(listed.presence.take());
             return self.known(listed.index);
         }
@@ -276,6 +310,7 @@ impl ListedClients {
         let listed = ListedClient {
             index,
             peer,
+            peers: Peers::from_iter([peer]),
             handicap,
             presence: presence.cloned(),
             history: Box::default(),
@@ -403,6 +438,7 @@ impl ListedClients {
 
             ClientRow {
                 sums,
+                peers: listed.peers.clone(),
                 peaks: largest.unwrap_or_default(),
                 busiest: listed.history.busiest(now),
                 recent: listed
@@ -447,3 +483,5 @@ impl ListedClients {
 pub(crate) const MOST_CLIENTS: usize = 512;
 /// The most of them that stay for their messages.
 const MAX_CHATTY: usize = 64;
+/// The most IP addresses of one client.
+const MAX_PEERS: usize = 8;

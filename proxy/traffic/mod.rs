@@ -72,7 +72,7 @@ pub(crate) use classes::{
     MIN_SUGGESTED, smallest_similar, unite, with_room, with_room_below_floor,
 };
 pub use clients::ClientSums;
-pub(crate) use clients::{ClientRow, MOST_CLIENTS};
+pub(crate) use clients::{ClientRow, MOST_CLIENTS, Peers};
 pub(crate) use earlier::{EarlierStarts, EarlierTables};
 pub use figures::Latest;
 pub(crate) use figures::{ByDirection, Figures, Load, Loads, Tally};

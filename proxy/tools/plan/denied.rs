@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use gate::internal::{denials, denying_rule, split_user};
-use gate::policy::{AddressSyntax, Identity, Policy};
+use gate::policy::{AddressSyntax, Identity, Policy, Selector};
 use serde::Serialize;
 
 use super::change::Change;
 use crate::names::ClientKey;
 use crate::tools::shared::observed::Observed;
-use crate::traffic::{MOST_CLIENTS, Peaks};
+use crate::traffic::{ClientRow, MOST_CLIENTS};
 
 /// A client that may log in today, and would be denied.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -24,28 +24,57 @@ pub(super) struct DeniedClient<'a> {
 
 /// The clients of one process that the change would deny.
 pub(super) fn clients<'a>(change: &Change, observed: &'a Observed) -> BTreeSet<DeniedClient<'a>> {
-    let rows = observed.clients.iter().map(|row| {
-        let noted = Peaks::sightings(&row.peaks).next();
-        let syntax = noted.map(|sighting| sighting.note.syntax);
-        (&row.sums.client, row.sums.peer, syntax)
+    let rows = observed.clients.iter().flat_map(|row| {
+        let peers = row.peers.iter().chain([row.sums.peer]);
+        peers.map(|peer| Seen::of_row(row, peer))
     });
     let notes = observed.notes();
-    let notes = notes.map(|note| (&note.client, note.peer, Some(note.syntax)));
+    let notes = notes.map(|note| Seen::new(&note.client, note.peer, Some(note.syntax)));
 
-    let denied = rows.chain(notes).filter_map(|(names, peer, syntax)| {
-        let rule = |policy| rule_for(policy, names, peer, syntax);
-        if !change.now.is_dry_run() && rule(change.now.judge.policy()).is_some() {
-            return None;
-        }
-        Some(DeniedClient {
-            rule: rule(change.then.judge.policy())?.to_owned(),
-            user: names.user.as_deref(),
-            client: names.client.as_deref(),
-            vhost: names.vhost.as_deref(),
+    // Subscribers that share an id, or a client in a loop, may never have had a message.
+    let loops = observed.problems.iter().filter(|it| it.client_id.is_some());
+    let loops = loops.flat_map(|problem| {
+        let peers = problem.peers.iter().copied().chain(problem.peer);
+        peers.map(|peer| Seen {
+            vhost: problem.vhost.as_deref(),
+            // A problem names a client without a user by its id.
+            user: problem.id().and(problem.client.as_deref()),
+            client: problem.client_id.as_deref(),
             peer,
+            syntax: AddressSyntax::Topic,
+        })
+    });
+
+    let denied = rows.chain(notes).chain(loops).filter_map(|seen| {
+        Some(DeniedClient {
+            rule: seen.new_denial(change)?.to_owned(),
+            user: seen.user,
+            client: seen.client,
+            vhost: seen.vhost,
+            peer: seen.peer,
         })
     });
     denied.collect()
+}
+
+/// The new rules that would deny an observed client if it had come from their network, which its row cannot rule out.
+pub(super) fn uncertain_rules<'c>(change: &'c Change, observed: &Observed) -> BTreeSet<&'c str> {
+    let all = denials(change.then.judge.policy()).into_iter();
+    let rules = all.flat_map(|it| it.usage());
+    let networks = rules.flat_map(|(rule, _)| &rule.selectors);
+    let peers = BTreeSet::from_iter(networks.filter_map(|selector| match selector {
+        Selector::Peer(network) => Some(network.network()),
+        _ => None,
+    }));
+
+    // A client without names is known by its only IP address.
+    let has_name = |names: &ClientKey| names.user.is_some() || names.client.is_some();
+    let rows = observed.clients.iter();
+    let rows = rows.filter(|row| !row.peers.is_complete() && has_name(&row.sums.client));
+    let possible = rows.flat_map(|row| peers.iter().map(|peer| Seen::of_row(row, *peer)));
+    possible
+        .filter_map(|seen| seen.new_denial(change))
+        .collect()
 }
 
 /// The rules that are not enforced today.
@@ -73,22 +102,47 @@ pub(super) fn doubt(change: &Change, observed: &Observed) -> Option<&'static str
     (!new_rules(change).is_empty()).then_some(doubt)
 }
 
-fn rule_for<'p>(
-    policy: &'p Policy,
-    names: &ClientKey,
+/// The names of a client, with one of its IP addresses.
+struct Seen<'a> {
+    vhost: Option<&'a str>,
+    user: Option<&'a str>,
+    client: Option<&'a str>,
     peer: IpAddr,
-    syntax: Option<AddressSyntax>,
-) -> Option<&'p str> {
-    let who = Identity {
-        peer: Some(peer),
-        vhost: names.vhost.as_deref(),
-        user: names.user.as_deref(),
-        client: names.client.as_deref(),
-    };
-    // Most AMQP clients have a vhost, and most MQTT clients have none.
-    let syntax = syntax.unwrap_or(match who.vhost {
-        Some(_) => AddressSyntax::Name,
-        None => AddressSyntax::Topic,
-    });
-    denying_rule(policy, &who, split_user(&who, syntax), syntax)
+    syntax: AddressSyntax,
+}
+
+impl<'a> Seen<'a> {
+    fn new(names: &'a ClientKey, peer: IpAddr, syntax: Option<AddressSyntax>) -> Self {
+        Self {
+            vhost: names.vhost.as_deref(),
+            user: names.user.as_deref(),
+            client: names.client.as_deref(),
+            peer,
+            // Most AMQP clients have a vhost, and most MQTT clients have none.
+            syntax: syntax.unwrap_or(match names.vhost {
+                Some(_) => AddressSyntax::Name,
+                None => AddressSyntax::Topic,
+            }),
+        }
+    }
+
+    fn of_row(row: &'a ClientRow, peer: IpAddr) -> Self {
+        let noted = row.peaks.sightings().next();
+        Self::new(&row.sums.client, peer, noted.map(|it| it.note.syntax))
+    }
+
+    /// The rule that would deny it, unless it is denied today.
+    fn new_denial<'c>(&self, change: &'c Change) -> Option<&'c str> {
+        let who = Identity {
+            peer: Some(self.peer),
+            vhost: self.vhost,
+            user: self.user,
+            client: self.client,
+        };
+        let known_as = split_user(&who, self.syntax);
+        let rule = |policy: &'c Policy| denying_rule(policy, &who, known_as, self.syntax);
+
+        let is_denied = !change.now.is_dry_run() && rule(change.now.judge.policy()).is_some();
+        rule(change.then.judge.policy()).filter(|_| !is_denied)
+    }
 }

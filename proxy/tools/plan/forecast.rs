@@ -281,8 +281,10 @@ impl<'a> Forecast<'a> {
     }
 
     fn judge_denials(&mut self, groups: &[NodeGroup<'a>]) {
+        let mut uncertain = HashSet::new();
         for NodeGroup { change, observed } in groups {
             for observed in observed {
+                uncertain.extend(denied::uncertain_rules(change, observed));
                 self.newly_denied.extend(denied::clients(change, observed));
                 self.doubts
                     .extend(denied::doubt(change, observed).map(String::from));
@@ -291,11 +293,16 @@ impl<'a> Forecast<'a> {
 
         let matched = HashSet::<&str>::from_iter(self.newly_denied.iter().map(|it| &*it.rule));
         let rules = groups.iter().flat_map(|it| denied::new_rules(&it.change));
-        self.unmatched_rules.extend(
-            rules
-                .filter(|rule| !matched.contains(rule))
-                .map(String::from),
-        );
+        for rule in rules.filter(|rule| !matched.contains(rule)) {
+            if uncertain.contains(rule) {
+                let doubt =
+                    format!("{rule} may match a client whose earlier IP addresses are unknown.");
+                self.doubts.insert(doubt);
+                self.unknown_rules.insert(rule.to_owned());
+            } else {
+                self.unmatched_rules.insert(rule.to_owned());
+            }
+        }
     }
 
     /// Adds the changes and the notes. `sent` has the classes of all nodes.

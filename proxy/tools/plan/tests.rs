@@ -7,6 +7,7 @@ use super::*;
 use crate::tools::shared::collect::Suggestion;
 use crate::tools::snapshot::tests::Node;
 use crate::tools::snapshot::{Process, Snapshots};
+use crate::tools::test_site::TestSite;
 
 fn with_forecast<T>(node: &Node, file: &str, read: impl FnOnce(&Forecast<'_>) -> T) -> T {
     let processes = Snapshots::of_answer(&node.0.snapshot())
@@ -228,4 +229,68 @@ fn a_very_long_address_keeps_the_rule_that_has_matched_its_end() {
             assert_eq!(it.newly_refused.len(), refused, "{it:?}");
         });
     }
+}
+
+/// Sends a message of the user `fleet` on a new connection from each of these hosts.
+fn send_from(site: &mut TestSite, id: &str, hosts: impl IntoIterator<Item = u8>) {
+    for host in hosts {
+        site.host = host;
+        site.send("fleet", id, "t", 1);
+        site.disconnect_all();
+    }
+}
+
+/// The IP addresses that a rule would deny, or else the list that has the rule.
+fn denied_by(site: &TestSite, rule: &str) -> String {
+    with_forecast(&site.node, rule, |forecast| {
+        let peers = forecast.newly_denied.iter().map(|it| it.peer.to_string());
+        let unknown = forecast.unknown_rules.iter().map(|_| "unknown".into());
+        let unmatched = forecast.unmatched_rules.iter().map(|_| "unmatched".into());
+        Vec::from_iter(peers.chain(unknown).chain(unmatched)).join(" ")
+    })
+}
+
+#[test]
+fn a_denial_names_each_device_that_has_had_the_same_names() {
+    // AMQP clients often have no id.
+    for (id, selector) in [("twin", "client:twin"), ("", "user:fleet")] {
+        let mut site = TestSite::new("");
+        send_from(&mut site, id, [1, 2, 1]);
+        for _ in 0..2 {
+            for (peer, expected) in [("10.0.0.2", "10.0.0.2"), ("10.0.0.3", "unmatched")] {
+                let rule = format!("--deny {selector},peer:{peer}");
+                assert_eq!(denied_by(&site, &rule), expected);
+            }
+            site.restart("", 60);
+            send_from(&mut site, id, [1]);
+        }
+    }
+}
+
+#[test]
+fn a_denial_is_unknown_if_its_client_has_had_too_many_addresses() {
+    let mut site = TestSite::new("");
+    send_from(&mut site, "twin", 1..=100);
+    let rows = site.node.0.services.traffic.clients_with_largest();
+    assert_eq!(rows[0].peers.iter().count(), 8);
+
+    for (rule, expected) in [
+        ("--deny client:twin,peer:10.0.0.99", "10.0.0.99"),
+        ("--deny client:twin,peer:10.0.0.50", "unknown"),
+        ("--deny peer:10.0.0.48/30", "unknown"),
+        ("--deny client:typo,peer:10.0.0.50", "unmatched"),
+    ] {
+        assert_eq!(denied_by(&site, rule), expected, "{rule}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_denial_names_a_device_that_only_shares_an_id() {
+    let site = TestSite::new("");
+    for second in 0..40 {
+        site.log_out("twin", 1 + second % 2, Duration::from_secs(1));
+        site.skip(1).await;
+    }
+    let rule = "--deny user:fleet,client:twin,peer:10.0.0.1";
+    assert_eq!(denied_by(&site, rule), "10.0.0.1");
 }

@@ -222,6 +222,9 @@ pub(super) struct Spread {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Client {
     pub(super) names: Names,
+    /// Its latest IP addresses, the oldest first; none up to 0.1.11.
+    #[serde(default)]
+    pub(super) peers: Vec<IpAddr>,
     pub(super) sums: Ways<Spans<Sums>>,
     /// The most messages in one second.
     pub(super) busiest: Ways<Spans<u64>>,

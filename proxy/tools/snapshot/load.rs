@@ -115,6 +115,7 @@ impl Loader<'_> {
                 peer,
                 sums: sums(client.sums).into(),
             },
+            peers: client.peers.into_iter().collect(),
             peaks: self.peaks(client.peaks),
             busiest: figures(client.busiest, identity),
             recent: Default::default(),
