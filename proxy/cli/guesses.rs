@@ -11,6 +11,12 @@ pub(crate) fn unknown_command(word: &str) -> Option<String> {
     if word.starts_with('-') || word == "help" {
         return None;
     }
+    // Several flags contain these words, but as a command each asks for a list.
+    if LISTS.split(' ').any(|list| list == word) {
+        return Some(format!(
+            "unknown command {word:?}: did you mean sizegate top?"
+        ));
+    }
     let flags = Vec::from_iter(flags().iter().map(|it| it.name));
     let commands = subcommands().into_iter().map(|it| it.name);
     let guesses = GUESSES.iter().flat_map(|(words, _)| words.split(' '));
@@ -55,8 +61,10 @@ fn tls_file(name: &str) -> Option<&'static str> {
     }
 }
 
+const LISTS: &str = "clients client users connections sessions topics queues addresses problems";
+
 /// Each entry lists synonyms from other programs, and the advice for them.
-const GUESSES: [(&str, &str); 21] = [
+const GUESSES: [(&str, &str); 22] = [
     (
         "status stats show list ls ps watch monitor",
         "did you mean sizegate top?",
@@ -102,4 +110,8 @@ const GUESSES: [(&str, &str); 21] = [
     ("port bind p l", "did you mean --listen?"),
     ("broker backend target host", "did you mean --upstream?"),
     ("metrics metrics-port prometheus", "did you mean --admin?"),
+    (
+        "web web-ui ui gui dashboard page",
+        "did you mean --live? It serves the facts of sizegate top as a page",
+    ),
 ];

@@ -1,12 +1,13 @@
 //! The subcommands and their flags. [`crate::commands`] runs them.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use argh::{ArgsInfo, FromArgs};
 
 use super::definitions::{Flag, flags};
-use super::{EarlyExit, meant};
+use super::{EarlyExit, listen_address, meant};
 
 /// The subcommands that argh parses. `explain` is not among them, because it takes the flags of the proxy.
 #[derive(Debug, FromArgs, ArgsInfo)]
@@ -156,7 +157,8 @@ fn port(word: &str) -> Result<u16, String> {
 pub(crate) fn parse<T: FromArgs>(command: &str, words: &[&str]) -> Result<T, EarlyExit> {
     let found = subcommands().into_iter().find(|it| it.name == command);
     let flags = found.map(|it| it.flags).unwrap_or_default();
-    T::from_args(&["sizegate", command], &for_argh(command, &flags, words)).map_err(|exit| {
+    let words = for_argh(command, &flags, words);
+    T::from_args(&["sizegate", command], &words).map_err(|exit| {
         let output = exit.output.trim_end();
         match output.strip_prefix("Unrecognized argument: ") {
             _ if exit.status.is_ok() => EarlyExit::done(output),
@@ -168,9 +170,48 @@ pub(crate) fn parse<T: FromArgs>(command: &str, words: &[&str]) -> Result<T, Ear
                 };
                 EarlyExit::usage([format!("unknown flag {word:?}: {advice}")])
             }
-            _ => EarlyExit::usage(output.lines()),
+            // In `top clients 1883`, argh has taken the stray word for the address, and blames the real one.
+            Some(surplus) => {
+                let after_file = arguments(&flags, &words).skip(usize::from(command == "plan"));
+                let mut strays = after_file.filter(|word| wanted_address(word).is_err());
+                stray_argument(command, strays.next().unwrap_or(surplus))
+            }
+            None => EarlyExit::usage(output.lines()),
         }
     })
+}
+
+/// The words that are neither flags nor their values.
+fn arguments<'a>(flags: &[Flag], words: &[&'a str]) -> impl Iterator<Item = &'a str> {
+    let takes_value = |word| flags.iter().any(|it| it.name == word && it.value.is_some());
+    let with_previous = words
+        .iter()
+        .zip([""].into_iter().chain(words.iter().copied()));
+    with_previous
+        .filter(move |(word, previous)| {
+            !takes_value(*previous) && (**word == "-" || !word.starts_with('-'))
+        })
+        .map(|(word, _)| *word)
+}
+
+/// The error for a word in the place of the address of a running sizegate, or after that.
+pub(crate) fn stray_argument(command: &str, word: &str) -> EarlyExit {
+    let address = "the port or the address of one listener, such as 1883 or 127.0.0.1:1883";
+    let advice = match command {
+        "plan" => format!("expected the limits file first, and then at most {address}"),
+        "top" => format!("expected at most {address}; to find a name, use --filter"),
+        _ => format!("expected at most {address}"),
+    };
+    EarlyExit::usage([format!("unexpected argument {word:?}: {advice}")])
+}
+
+/// The address that was typed after a command. A bare port means that port on any address.
+pub(crate) fn wanted_address(typed: &str) -> Result<SocketAddr, String> {
+    let listen = match typed.parse::<u16>() {
+        Ok(port) => listen_address(&format!(":{port}")),
+        Err(_) => listen_address(typed),
+    };
+    Ok(listen?.address)
 }
 
 /// The words of a subcommand as argh needs them. It knows neither `--flag=value`, nor a flag with several values, which

@@ -11,9 +11,10 @@ use gate::policy::{
 };
 use gate::protocols::mqtt::VhostSource;
 
-use super::live::{ask_for_snapshot, wanted_address};
+use super::live::ask_for_snapshot;
 use super::snapshot::{NodeLimits, Snapshots};
 use crate::cli::subcommands::RUNNING;
+use crate::cli::subcommands::wanted_address;
 use crate::cli::{self, EarlyExit, counted};
 use crate::config::report::LIMITS;
 use crate::config::selectors::corrected;

@@ -165,3 +165,26 @@ fn a_faulty_interval_is_blamed_only_on_the_flag_that_was_typed() {
         }
     }
 }
+
+#[test]
+fn a_guess_leads_to_the_right_form_and_an_error_names_the_wrong_argument() {
+    for (words, advice) in [
+        ("clients", "did you mean sizegate top?"),
+        ("connections", "did you mean sizegate top?"),
+        ("--web 127.0.0.1:8080", "did you mean --live?"),
+        ("dashboard", "did you mean --live?"),
+        ("top --once clients 1883", "argument \"clients\""),
+        ("top --filter x 1883 users", "argument \"users\""),
+        ("top clients", "argument \"clients\""),
+        ("top 1883 1884", "argument \"1884\""),
+        ("verify --allow-port 1 ports 1883", "argument \"ports\""),
+        ("plan 1883 new", "\"new\": expected the limits file first"),
+        ("plan 1883 -", "\"-\": expected the limits file first"),
+        ("plan old new 1883", "argument \"new\""),
+    ] {
+        let output = program().args(words.split(' ')).output().unwrap();
+        let text = String::from_utf8(output.stderr).unwrap();
+        assert!(text.contains(advice), "{words}: {text}");
+        assert_eq!(output.status.code(), Some(64), "{words}");
+    }
+}

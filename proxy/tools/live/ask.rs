@@ -10,7 +10,8 @@ use super::facts::Question;
 use super::no_socket as socket;
 #[cfg(all(target_os = "linux", not(portable)))]
 use super::socket;
-use crate::cli::{EarlyExit, listen_address};
+use crate::cli::EarlyExit;
+use crate::cli::subcommands::{stray_argument, wanted_address};
 use crate::tools::shared::collect::Suggestion;
 use crate::tools::shared::marks::with_marks;
 use crate::tools::shared::report::FullReport;
@@ -74,7 +75,9 @@ impl Instance {
     /// The sizegate with the address that was typed after a command, or else the only one.
     pub(crate) fn find(command: &str, typed: Option<&str>) -> Result<Self, EarlyExit> {
         let failed = |why: String| EarlyExit::failed(format!("sizegate {command}: {why}"));
-        let found = match typed.map(wanted_address).transpose().map_err(failed)? {
+        let wanted =
+            typed.map(|word| wanted_address(word).map_err(|_| stray_argument(command, word)));
+        let found = match wanted.transpose()? {
             None => socket::find().map_err(|it| failed(it.to_string()))?,
             Some(wanted) => candidates(
                 wanted,
@@ -121,15 +124,6 @@ impl Instance {
         }
         Ok(json)
     }
-}
-
-/// The address that was typed after a command. A bare port means that port on any address.
-pub(crate) fn wanted_address(typed: &str) -> Result<SocketAddr, String> {
-    let listen = match typed.parse::<u16>() {
-        Ok(port) => listen_address(&format!(":{port}")),
-        Err(_) => listen_address(typed),
-    };
-    Ok(listen?.address)
 }
 
 /// The first listeners of the sizegates that an address can mean, or else that address. An exact match wins, and then a

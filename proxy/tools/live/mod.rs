@@ -19,4 +19,4 @@ mod tests;
 // These were released under this path.
 pub use super::shared::report;
 pub use super::top::{self, page};
-pub(crate) use ask::{ask_for_checks, ask_for_snapshot, ask_for_suggestion, wanted_address};
+pub(crate) use ask::{ask_for_checks, ask_for_snapshot, ask_for_suggestion};
