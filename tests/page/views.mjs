@@ -7,7 +7,7 @@ pageTest("the first screen has the state, what needs attention, and the busiest 
   await visit.open();
   assert.deepEqual(await visit.texts("#state .card"), [
     "Limits Enforced 1 MiB by default, and 3 rules", "Clients 345 the broker answers", "Sent now 1 MiB/s 251 msg/s",
-    "Refused in the last hour 46 of 1,947,626 messages",
+    "Refused in the last hour 46 of 973,836 messages sent",
   ]);
   assert.deepEqual(await visit.texts("#attention li"), [
     "45 refused orders, 3 min ago up to 1.5 MiB; the default is 1 MiB",
@@ -210,4 +210,27 @@ pageTest("an incident shows its clients, marks what is outdated, and skips the e
   await visit.has("main", "rule deleted; --deny user:sensor", "--rate 1msg/s; this client is in debt");
   await visit.go("/refusals");
   await visit.has("main", "--limit user:orders=2Mi (rule changed)");
+});
+
+pageTest("the peak is the tallest bar, also if that is the current one", async (visit, page) => {
+  const current = visit.report.timeline.hour[59];
+  const heights = async () => Promise.all((await page.locator("#slots .stack").all()).map(async bar => (await bar.boundingBox())?.height ?? 0));
+  current.senders.forwarded.bytes = 5 * 2 ** 20 * current.seconds;
+  await visit.open();
+  await visit.has("#slot", "14:10, 30 s ago: 5 MiB/s sent (the peak");
+
+  // In its first seconds, one message would look like a flood.
+  current.seconds = 2;
+  current.senders.forwarded.bytes = 9 * 2 ** 20 * current.seconds;
+  visit.report.timeline.hour[49].senders.forwarded.bytes *= 1.1;
+  await visit.refresh();
+  await visit.has("#slot", "14:00, 10 min ago: 4.4 MiB/s sent (the peak");
+  const all = await heights();
+  assert.equal(Math.max(...all), all[49]);
+});
+
+pageTest("the details of a client name the busiest address of its user", async visit => {
+  visit.report.by_client[0].busiest_address = "camera/debug";
+  await visit.open("/overview?details=client&name=camera camera-0777&vhost=iot");
+  await visit.has("dialog", "User's busiest address camera/debug");
 });

@@ -83,15 +83,15 @@ const MARKS: [(&str, &str); 9] = [
 
 /// The columns that `--once` lacks.
 #[rustfmt::skip]
-pub(super) const ON_SCREEN: [(Heading, &str); 4] = [
+pub(super) const ON_SCREEN: [(Heading, &str); 3] = [
     (NOW, "forwarded bytes a second, over the last ten seconds"),
     (MESSAGES_NOW, "forwarded messages a second, over the last ten seconds"),
     (SHARE, "the largest message as a share of its limit"),
-    (UTC, "the time of day at which a slot of the timeline began"),
 ];
 
 #[rustfmt::skip]
-const OF_TIMELINE: [(&[Heading], &str); 4] = [
+const OF_TIMELINE: [(&[Heading], &str); 5] = [
+    (&[UTC], "the time of day at which a slot of the timeline began"),
     (&[BYTE_RATE], "forwarded bytes a second, on average in a slot of the timeline"),
     (&[MESSAGE_RATE], "forwarded messages a second in that slot"),
     (&[MOST_BYTES], "its busiest user or client; likewise MOST MESSAGES"),

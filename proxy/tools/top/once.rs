@@ -8,8 +8,7 @@ use super::columns::{
 };
 use super::filter::Filter;
 use super::query::{Query, Sort};
-use super::tables::{Listing, Row, Scope, headline, limits, problems, timeline, traffic};
-use crate::tools::shared::draft::size_text;
+use super::tables::{Listing, Output, Row, Scope, headline, limits, problems, timeline, traffic};
 use crate::tools::shared::marks::WITHHELD;
 use crate::tools::shared::report::FullReport;
 use crate::tools::shared::text::{Heading, TitledTable, age, printable};
@@ -20,7 +19,7 @@ pub(crate) fn everything(full: &FullReport, filter: &str) -> Vec<String> {
         query: &Query::new(filter, Sort::Bytes),
         filter: Filter::new(full, filter),
         taken: SystemTime::now(),
-        limit: size_text,
+        output: Output::Once,
     };
 
     let troubles = match (problems::oversized(scope), problems::problems(scope)) {

@@ -1,6 +1,6 @@
 //! Finds the ports by which a client can go around sizegate.
 //!
-//! Without a privilege, a socket shows its user but not its process. So the broker's other ports are those of the user
+//! Without a privilege, a socket shows its user but not always its process. So the broker's other ports are those of the user
 //! that owns the upstream's socket. A port's number is only a hint at its protocol.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,6 +14,7 @@ pub(super) fn checks(
     brokers: &[LocatedBroker<'_>],
     listening: &BTreeSet<OpenPort>,
     allowed: &[u16],
+    holder_of: impl Fn(&OpenPort) -> String,
 ) -> Vec<Check> {
     let public = || listening.iter().filter(|it| !it.address.ip().is_loopback());
     let mut checks = Vec::new();
@@ -76,7 +77,7 @@ pub(super) fn checks(
     checks.extend(
         others
             .iter()
-            .map(|(&port, sockets)| other_port(port, sockets, allowed)),
+            .map(|(&port, sockets)| other_port(port, sockets, allowed, &holder_of)),
     );
     checks
 }
@@ -98,7 +99,12 @@ pub(super) fn serving(address: SocketAddr, listening: &BTreeSet<OpenPort>) -> Op
     })
 }
 
-fn other_port(port: u16, sockets: &[&OpenPort], allowed: &[u16]) -> Check {
+fn other_port(
+    port: u16,
+    sockets: &[&OpenPort],
+    allowed: &[u16],
+    holder_of: impl Fn(&OpenPort) -> String,
+) -> Check {
     let mut text = format!(
         "the broker's Unix account also listens on {}",
         joined(sockets)
@@ -115,8 +121,9 @@ fn other_port(port: u16, sockets: &[&OpenPort], allowed: &[u16]) -> Check {
             Topic::OtherPorts.note(format!("{text}, which --allow-port accepts"))
         }
         None => Topic::OtherPorts.note(format!("{text}, which carries no client's messages")),
+        // A broker that runs as root shares its account with many other programs.
         Some(remedy) => Topic::OtherPorts.fail(
-            text,
+            sockets.first().map_or(text.clone(), |socket| format!("{text}; {}", holder_of(socket))),
             format!("{remedy} While the port stays open, you must also add --allow-port {port} to clear this failure."),
         ),
     }
@@ -194,6 +201,7 @@ fn only_public_ports_of_the_broker_s_user_are_findings() {
             }],
             &listening,
             &[7],
+            |_| String::new(),
         );
         assert_eq!(
             Vec::from_iter(found.iter().map(|it| it.status)),
@@ -207,11 +215,27 @@ fn only_public_ports_of_the_broker_s_user_are_findings() {
 #[test]
 fn a_remedy_that_leaves_its_port_open_says_that_allow_port_must_follow() {
     for port in [15672, 61613, 5552, 8161] {
-        let remedy = other_port(port, &[], &[]).remedy.unwrap();
+        let remedy = other_port(port, &[], &[], |_| String::new())
+            .remedy
+            .unwrap();
         assert!(
             remedy.contains(&format!("must also add --allow-port {port}")),
             "{remedy}"
         );
-        assert_eq!(other_port(port, &[], &[port]).status, super::Status::Note);
+        assert_eq!(
+            other_port(port, &[], &[port], |_| String::new()).status,
+            super::Status::Note
+        );
     }
+}
+
+#[cfg(test)]
+#[test]
+fn a_failure_names_the_holder_of_its_port() {
+    let socket = OpenPort {
+        address: ([0, 0, 0, 0], 22).into(),
+        owner: 0,
+    };
+    let check = other_port(22, &[&socket], &[], |_| "the account is root".to_owned());
+    assert!(check.text.ends_with("0.0.0.0:22; the account is root"));
 }

@@ -5,9 +5,9 @@
 
 use std::fs;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use super::sockets::{Inode, LocatedBroker, entries};
+use super::sockets::{Inode, LocatedBroker, process_with};
 use super::{Check, Status, Topic};
 
 /// Turns the failure into a note with this reason.
@@ -60,13 +60,8 @@ pub(super) fn is_held_by_rabbitmq(socket: Inode) -> bool {
     })
 }
 
-/// Only root and the broker's Unix account can read the broker's descriptors.
 fn is_held_by(socket: Inode, is_broker: impl Fn(&Path) -> bool) -> bool {
-    let link = PathBuf::from(format!("socket:[{socket}]"));
-    entries(Path::new("/proc"))
-        .filter(|process| is_broker(process))
-        .flat_map(|process| entries(&process.join("fd")))
-        .any(|descriptor| fs::read_link(descriptor).is_ok_and(|it| it == link))
+    process_with(socket, is_broker).is_some()
 }
 
 #[cfg(test)]

@@ -93,7 +93,12 @@ pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
             guest::accept_at_mosquitto(&mut checks, &brokers, |address| {
                 inodes.get(exposure::serving(address, &listening)?).copied()
             });
-            checks.extend(exposure::checks(&brokers, &listening, &args.allow_port));
+            checks.extend(exposure::checks(
+                &brokers,
+                &listening,
+                &args.allow_port,
+                |socket| sockets::holder(socket.owner, inodes.get(socket).copied()),
+            ));
         }
         Err(error) => checks.push(
             Topic::UpstreamPort.unknown(format!("the listening sockets cannot be read: {error}")),

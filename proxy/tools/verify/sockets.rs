@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
+use crate::tools::shared::text::printable;
 pub(super) use crate::transport::open_ports::{Inode, OpenPort, listening};
 
 /// A broker, as `--upstream` names it.
@@ -107,6 +108,33 @@ fn is_own(ip: IpAddr) -> bool {
     ip.is_loopback() || UdpSocket::bind((ip, 0)).is_ok()
 }
 
+/// Names the Unix account of a socket, and its program if that can be seen.
+pub(super) fn holder(owner: u32, socket: Option<Inode>) -> String {
+    let id = owner.to_string();
+    let accounts = fs::read_to_string("/etc/passwd").unwrap_or_default();
+    let mut lines = accounts.lines().map(|line| line.split(':'));
+    let entry = lines.find(|fields| fields.clone().nth(2) == Some(&id));
+    let account = entry.and_then(|mut fields| fields.next()).unwrap_or(&id);
+
+    let process = socket.and_then(|socket| process_with(socket, |_| true));
+    let program = process.and_then(|process| fs::read_to_string(process.join("comm")).ok());
+    printable(&match program {
+        Some(program) => format!(
+            "the account is {account}, and the program is {}",
+            program.trim_end()
+        ),
+        None => format!("the account is {account}"),
+    })
+}
+
+/// The folder of the first such process that has a socket. Only root and its own Unix account can read its descriptors.
+pub(super) fn process_with(socket: Inode, is_meant: impl Fn(&Path) -> bool) -> Option<PathBuf> {
+    let link = PathBuf::from(format!("socket:[{socket}]"));
+    let is_socket = |descriptor| fs::read_link(descriptor).is_ok_and(|it| it == link);
+    entries(Path::new("/proc"))
+        .find(|process| is_meant(process) && entries(&process.join("fd")).any(is_socket))
+}
+
 /// The paths in a folder, as far as it can be read.
 pub(super) fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     let readable = fs::read_dir(folder).into_iter().flatten().flatten();
@@ -177,7 +205,10 @@ mod tests {
                     owner: 0,
                 });
                 let broker = LocatedBroker::new(name, &[name.parse().unwrap()], &published);
-                let checks = super::super::exposure::checks(&[broker], &listening.collect(), &[]);
+                let checks =
+                    super::super::exposure::checks(&[broker], &listening.collect(), &[], |_| {
+                        String::new()
+                    });
                 assert_eq!(
                     Vec::from_iter(checks.iter().map(|it| it.status)),
                     expected,
@@ -196,6 +227,25 @@ mod tests {
             ["192.0.2.1:1", "127.0.0.1:1"].map(|it| port.takes(it.parse().unwrap())),
             [true, false]
         );
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn a_socket_is_named_by_its_account_and_its_program() {
+        let own = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let mut all = listening().unwrap().into_iter();
+        let (_, inode) = all
+            .find(|(it, _)| it.is_at(own.local_addr().unwrap()))
+            .unwrap();
+        let program = fs::read_to_string("/proc/self/comm").unwrap();
+        assert_eq!(
+            holder(0, Some(inode)),
+            format!(
+                "the account is root, and the program is {}",
+                program.trim_end()
+            )
+        );
+        assert_eq!(holder(4_123_456, None), "the account is 4123456");
     }
 
     #[test]

@@ -45,9 +45,8 @@ function stateCards(report) {
   const { way, span } = view;
   const rules = new Set(report.rules.map(row => row.rule).filter(rule => !isDefault(report, rule))).size + report.unlisted_rules;
   const limits = report[way].limit ? `${limitText(report[way].limit)} by default` : "no default";
-  const denied = report.denied.sent[span].messages + report.denied.received[span].messages;
-  const over = report.dry_run ? report.sent[span].refused + report.received[span].refused : denied;
-  const messages = report.sent[span].messages + report.received[span].messages;
+  const { messages, refused } = report[way][span];
+  const over = report.dry_run ? refused : report.denied[way][span].messages;
   // Without a client, nothing shows that the broker still answers.
   const broker = report.connections ? "the broker answers" : "none is connected";
   const troubles = [
@@ -60,7 +59,7 @@ function stateCards(report) {
     figure("Clients", count(report.connections), troubles ? tag("strong", { class: "alarm" }, troubles) : broker),
     figure(`${capitalized(way)} now`, byteRate(report.now[way].bytes_per_second),
       `${messageRate(report.now[way].messages_per_second)} msg/s`),
-    figure(`${overHeading(report)} ${period(report, span)}`, count(over), `of ${counted(messages, "message")}`, over ? "alarm" : ""),
+    figure(`${overHeading(report)} ${period(report, span)}`, count(over), `of ${counted(messages, "message")} ${way}`, over ? "alarm" : ""),
   ];
 }
 

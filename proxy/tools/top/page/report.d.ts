@@ -81,6 +81,7 @@ export interface Group extends Findable, Record<Way, GroupWay> {
   is_lower_bound: Record<Span, boolean>;
   by_vhost?: Group[];
   may_withhold?: boolean;
+  busiest_address?: string;
   refusals?: number[];
   problems?: number[];
 }

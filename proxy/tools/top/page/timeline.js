@@ -70,6 +70,8 @@ function barsOf(report, matches) {
     const lists = way === "sent" ? slot.senders : slot.receivers;
     const { users, clients } = matches.inSlot(lists);
     const parts = report.has_users ? users : clients;
+    // With a filter, the peak is that of the matching names.
+    const load = isFiltered() ? sumOf(clients.length ? clients : parts) : lists.forwarded[measure];
     return {
       start: slot.began_at,
       // The first slot begins with sizegate, and the others with a minute of the clock.
@@ -83,8 +85,7 @@ function barsOf(report, matches) {
       users: busiest(users),
       clients: busiest(clients),
       parts,
-      // With a filter, the peak is that of the matching names.
-      weight: isFiltered() ? sumOf(clients.length ? clients : parts) : lists.forwarded[measure],
+      weight: load / Math.max(slot.seconds, MIN_SCALED_SECONDS),
     };
   });
 }
@@ -112,9 +113,10 @@ function assignSeries(bars) {
  * @param {(index: number) => void} pick
  */
 function slotChart(bars, index, pick) {
-  const highest = Math.max(2, ...bars.map(bar => bar.total / Math.max(bar.seconds, MIN_SCALED_SECONDS)));
-  const step = gridStep(highest);
-  const lines = Math.ceil(highest / step);
+  // No bar is drawn above the peak, even if its first seconds have a higher rate.
+  const highest = Math.max(...bars.map(bar => bar.total / Math.max(bar.seconds, MIN_SCALED_SECONDS)));
+  const step = gridStep(Math.max(2, highest));
+  const lines = Math.ceil(Math.max(2, highest) / step);
   const places = Math.max(MIN_SLOTS, bars.length);
   const labelEvery = places > 30 ? 15 : places > MIN_SLOTS ? 10 : 5;
   /** @param {KeyboardEvent} event */
@@ -131,7 +133,7 @@ function slotChart(bars, index, pick) {
     tag("span", {}, view.measure === "bytes" ? shortBytes(at * step) : shortCount(at * step))));
   const stacks = bars.map((bar, at) => tag("div",
     { class: at === index ? "bar chosen" : "bar", style: `width: ${100 / places}%`, title: summary(bar), onclick: () => pick(at) },
-    bar.total > 0 && tag("div", { class: "stack others", style: `height: ${Math.min(100, 100 * bar.rate / (lines * step))}%` },
+    bar.total > 0 && tag("div", { class: "stack others", style: `height: ${100 * Math.min(bar.rate, highest) / (lines * step)}%` },
       series.map((owner, colour) => {
         const part = sumOf(bar.parts.filter(busy => busy.name === owner?.name));
         return tag("i", { class: `series-${colour}`, style: `height: ${100 * part / bar.total}%` });

@@ -18,6 +18,8 @@ pub(super) struct Controls {
     /// Whether characters go to the filter.
     pub(super) is_typing: bool,
     pub(super) is_paused: bool,
+    /// Whether the order was chosen in this view.
+    has_sorted: bool,
 }
 
 impl Controls {
@@ -29,6 +31,7 @@ impl Controls {
             overlay: None,
             is_typing: false,
             is_paused: false,
+            has_sorted: false,
         }
     }
 
@@ -63,11 +66,11 @@ impl Controls {
         }
     }
 
-    /// The order that `n` chooses next.
+    /// The order that `n` chooses next. In each view, the first `n` sorts by messages, whatever was pressed before.
     pub(super) fn next_measure(&self) -> Measure {
-        match self.view == View::Timeline || matches!(self.query.sort, Sort::Now(_)) {
-            true => self.query.measure().pick(Measure::Messages, Measure::Bytes),
-            false => Measure::Bytes,
+        match self.has_sorted && self.query.sort == Sort::Now(Measure::Messages) {
+            true => Measure::Bytes,
+            false => Measure::Messages,
         }
     }
 
@@ -131,7 +134,7 @@ impl Controls {
             's' => self.sort(Sort::Bytes, Direction::ToBroker),
             'm' => self.sort(Sort::Messages, Direction::ToBroker),
             'f' => self.sort(Sort::PerSecond, Direction::ToBroker),
-            'x' => self.sort(Sort::OverLimit, Direction::ToBroker),
+            'x' => self.sort(Sort::OverLimit, self.query.direction),
             'l' => self.sort(Sort::Largest, Direction::ToBroker),
             _ => {
                 if let Some((view, ..)) = VIEWS.iter().find(|(_, keys, _)| keys.contains(key)) {
@@ -144,6 +147,7 @@ impl Controls {
     fn sort(&mut self, sort: Sort, direction: Direction) {
         self.query.sort = sort;
         self.query.direction = direction;
+        self.has_sorted = true;
     }
 
     fn step(&mut self, rows: isize) {
@@ -154,6 +158,7 @@ impl Controls {
     }
 
     fn open(&mut self, view: View) {
+        self.has_sorted &= view == self.view;
         self.view = view;
         self.cursor = Cursor::default();
         self.overlay = None;

@@ -11,7 +11,7 @@ use unicode_width::UnicodeWidthStr;
 
 use super::style_of;
 use crate::tools::shared::text::{Heading, printable};
-use crate::tools::top::columns::{DETAIL, MOST_FROM, OVER_IN_WORDS, PER_SECOND, UTC};
+use crate::tools::top::columns::{DETAIL, MOST_FROM, OVER_IN_WORDS, PER_SECOND};
 use crate::tools::top::tables::{Listing, Row};
 
 #[derive(Debug)]
@@ -41,7 +41,7 @@ impl Column {
     /// The room that a long name has to leave for it.
     fn reserve(&self) -> usize {
         match self.heading {
-            _ if self.rank > MAX_MAJOR_RANK || self.heading == UTC => 0,
+            _ if self.rank > MAX_MAJOR_RANK => 0,
             heading if heading.is_number => self.needed + GAP,
             _ => self.needed.min(MIN_NAME) + GAP,
         }

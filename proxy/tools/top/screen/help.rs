@@ -40,7 +40,7 @@ const KEYS: [(&str, &str); 10] = [
     ("arrows", "select a row; → shows more columns and long names"),
     ("Enter, Esc", "show all about the selected row, and go back"),
     ("/", "filter by any name or address, or as in vhost:shop and cam-07*"),
-    ("n", "sort by bytes now or by messages now; the timeline follows"),
+    ("n", "sort by messages now, then by bytes now; the timeline follows"),
     ("s, r", "show sent or received messages, and sort by their bytes"),
     ("l, %, x, m, f", "sort by LARGEST, OF LIMIT, OVER, MESSAGES or MSG/S"),
     ("i, e", "sort by LOGINS to find a reconnect loop, or by CONNS"),

@@ -33,9 +33,8 @@ use ratatui::widgets::Widget;
 
 use self::controls::Controls;
 use super::filter::Filter;
-use super::tables::{Scope, Tone};
+use super::tables::{Output, Scope, Tone};
 use crate::tools::shared::report::FullReport;
-use crate::tools::shared::text::exact_limit;
 
 #[derive(Debug)]
 pub(super) struct Screen {
@@ -104,7 +103,7 @@ impl Screen {
             filter: Filter::new(&self.report, &query.filter),
             query,
             taken: self.taken,
-            limit: exact_limit,
+            output: Output::Screen,
         };
         match overlay {
             Some(overlay) => views::draw_overlay(&scope, *view, overlay, cursor, body, buffer),

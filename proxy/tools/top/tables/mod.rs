@@ -15,11 +15,12 @@ use super::filter::Filter;
 use super::query::{Query, Span};
 use crate::cli::counted;
 use crate::tools::shared::attention::Attention;
+use crate::tools::shared::draft::size_text;
 use crate::tools::shared::marks::NO_USER;
 use crate::tools::shared::report::{
     AddressReport, ClientName, FullReport, GroupReport, MessageReport, RuleReport,
 };
-use crate::tools::shared::text::{Heading, age, bytes, count, notable_age, printable};
+use crate::tools::shared::text::{Heading, age, bytes, count, exact_limit, notable_age, printable};
 use crate::tools::shared::timeline::SlotReport;
 use crate::traffic::ProblemKind;
 
@@ -126,11 +127,24 @@ pub(crate) struct Scope<'a> {
     pub(super) filter: Filter<'a>,
     /// When the report was made.
     pub(super) taken: SystemTime,
-    /// Writes a limit. `--once` has no decimal units.
-    pub(super) limit: fn(u64) -> String,
+    pub(super) output: Output,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Output {
+    Screen,
+    Once,
 }
 
 impl Scope<'_> {
+    /// Writes a limit. `--once` has no decimal units.
+    fn limit(&self, limit: u64) -> String {
+        match self.output {
+            Output::Screen => exact_limit(limit),
+            Output::Once => size_text(limit),
+        }
+    }
+
     /// What to say if the filter leaves no row.
     pub(super) fn no_match(&self) -> Vec<String> {
         let first = format!("Nothing matches \"{}\".", printable(&self.query.filter));

@@ -181,7 +181,7 @@ pub(crate) fn oversized<'a>(scope: &Scope<'a>) -> Listing<'a> {
             (ADDRESS, message.address.clone()),
             (DIRECTION, message.direction.clone()),
             (SIZE, bytes(message.size)),
-            (LIMIT, (scope.limit)(message.limit)),
+            (LIMIT, scope.limit(message.limit)),
             (RULE, message.rule.clone()),
             (RESULT, result(entry)),
             (COUNT, count(message.messages)),

@@ -63,6 +63,8 @@ pub(crate) fn slots<'a>(scope: &Scope<'a>) -> Listing<'a> {
     });
 
     let [bytes, messages] = query.measure().pick([1, 2], [2, 1]);
+    // A narrow screen may have room for only one of the two names.
+    let [most_bytes, most_messages] = query.measure().pick([1, 5], [5, 1]);
     let names = if scope.filter.is_empty() {
         ""
     } else {
@@ -82,16 +84,17 @@ pub(crate) fn slots<'a>(scope: &Scope<'a>) -> Listing<'a> {
             MOST_BYTES,
             MOST_MESSAGES,
             UNATTRIBUTED,
+            UTC,
         ],
         shown: vec![
             (AGO, 0),
-            (UTC, 4),
+            (UTC, 1),
             (BYTE_RATE, bytes),
             (MESSAGE_RATE, messages),
             (OVER, 3),
             (UNATTRIBUTED, 2),
-            (MOST_BYTES, bytes),
-            (MOST_MESSAGES, messages),
+            (MOST_BYTES, most_bytes),
+            (MOST_MESSAGES, most_messages),
         ],
         sorted_by: None,
         total: None,

@@ -5,7 +5,8 @@ use std::cmp::Reverse;
 use gate::Direction;
 
 use super::{
-    Listing, Row, Scope, Subject, Tone, bound, byte_rate, dated, listed, message_rate, share,
+    Listing, Output, Row, Scope, Subject, Tone, bound, byte_rate, dated, listed, message_rate,
+    share,
 };
 use crate::cli::counted;
 use crate::tools::shared::report::{AddressReport, Count, GroupReport};
@@ -131,7 +132,11 @@ fn group<'a>(
     let [sent, received, own] =
         [&group.sent, &group.received, way].map(|way| span.of(&way.traffic.latest));
     let messages = sent.messages + received.messages;
-    let over_limit = sent.refused + received.refused;
+    // A screen shows the limit of one direction, but `--once` has the bytes of both.
+    let over_limit = match scope.output {
+        Output::Screen => own.refused,
+        Output::Once => sent.refused + received.refused,
+    };
     let per_second = way.peak_messages_per_second.map(|peaks| *span.of(&peaks));
     let is_earlier = way
         .largest_is_earlier
@@ -173,7 +178,7 @@ fn group<'a>(
         (LOGINS, logins.unwrap_or("-".into())),
         (FROM, group.from.clone()),
         (LARGEST, marked(largest)),
-        (LIMIT, (scope.limit)(way.traffic.limit)),
+        (LIMIT, scope.limit(way.traffic.limit)),
         (SHARE, share(percent)),
         (RULE, way.traffic.rule.clone()),
         (OVER, marked(count(over_limit))),
@@ -254,7 +259,7 @@ pub(crate) fn addresses<'a>(scope: &Scope<'a>, sort: Sort) -> Listing<'a> {
                 LARGEST,
                 marked(dated(entry.largest, entry.largest_age_seconds)),
             ),
-            (LIMIT, (scope.limit)(entry.limit)),
+            (LIMIT, scope.limit(entry.limit)),
             (SHARE, share(entry.limit_percent)),
             (RULE, entry.rule.clone()),
             (OVER, marked(count(entry.over_limit))),
