@@ -83,10 +83,11 @@ impl Relay {
         &self.services.memory
     }
 
-    /// Whether the clients exceed `--max-connections`, if denied logins count too.
-    fn has_too_many_clients(&self) -> bool {
+    /// Whether `--max-connections` has no room for a denied login. The other denied ones do not count.
+    fn is_full(&self) -> bool {
         let most = self.flags.max_connections;
-        most > 0 && self.memory().connected() > most
+        let denied = || self.services.pending_clients.unidentified.denied();
+        most > 0 && self.memory().connected().saturating_sub(denied()) >= most
     }
 
     /// The record of the next connection.

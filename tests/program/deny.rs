@@ -168,6 +168,25 @@ fn denied_logins_take_no_place_and_do_not_reach_an_mqtt_broker() {
     assert_eq!(lines(&conversation, "ceiling exceeded"), 0);
 }
 
+#[test]
+fn a_lifted_denial_admits_as_many_logins_as_max_connections_has_room_for() {
+    let flags = ["--connect-timeout=1h", "--max-connections=1"];
+    let (conversation, reload) = with_file("--deny client:*", &flags);
+    let mut clients = Vec::new();
+    for (id, count) in ["first", "second", "rogue", "rogue"].into_iter().zip(1..) {
+        let mut client = conversation.connect();
+        client.send(Connect::new(Version::V5, id).encode());
+        counts(&conversation, "denied", count);
+        clients.push(client);
+    }
+
+    reload(&conversation, "--deny client:second\n--deny client:rogue");
+    let mut broker = conversation.broker.accept();
+    broker.expect(Connect::new(Version::V5, "first").encode(), "the login");
+    reload(&conversation, "--deny client:rogue");
+    clients[1].expect_gone("the end of the login without room");
+}
+
 /// A login of more than 4 KiB needs one of 64 large buffers until the broker has accepted it.
 #[test]
 fn denied_logins_with_long_tokens_wait_without_the_buffers_of_the_others() {

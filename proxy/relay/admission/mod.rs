@@ -121,7 +121,7 @@ impl Admission {
             (AdmissionState::Rejected(_) | AdmissionState::Expelled(_), _) => {}
             // A denied login has not counted for `--max-connections`. Its library tries again.
             (AdmissionState::Held(hold), None)
-                if hold.obstacle().is_denial() && parts.shared.has_too_many_clients() =>
+                if hold.obstacle().is_denial() && parts.shared.is_full() =>
             {
                 parts.handle(ClosingEvent::HandshakeFailed(DENIED));
             }
