@@ -40,43 +40,28 @@
 //! A sidecar affects the whole process: it raises the limit of open files, reloads its files on SIGHUP,
 //! and handles SIGTERM and SIGINT by closing its connections and returning a [`DrainOutcome`].
 
-#[doc(hidden)]
-pub mod admin;
-mod brokers;
-pub mod cli;
-#[doc(hidden)]
-pub mod commands;
 mod compat;
-pub mod config;
-mod hashed;
-#[doc(hidden)]
-pub mod internal;
-#[doc(hidden)]
-pub mod lifecycle;
-#[doc(hidden)]
-pub mod listen;
-mod lock;
-mod memory;
-mod names;
-mod pending;
-mod ports;
-mod quotas;
+mod process;
 #[doc(hidden)]
 pub mod relay;
-pub mod run;
 mod services;
-#[doc(hidden)]
-pub mod telemetry;
+mod settings;
+mod sockets;
 mod tools;
-mod traffic;
 #[doc(hidden)]
 pub mod transport;
-#[doc(hidden)]
-pub mod upstream;
 
 #[doc(hidden)]
-pub use compat::gate::{self, policy, protocols};
-#[doc(inline)]
-pub use lifecycle::DrainOutcome;
+pub use compat::paths::gate::{policy, protocols};
 #[doc(hidden)]
-pub use tools::live;
+pub use compat::paths::{admin, commands, gate, lifecycle, listen, live, telemetry, upstream};
+pub use compat::paths::{cli, config, run};
+#[doc(inline)]
+pub use process::drain::DrainOutcome;
+
+/// What the program needs from its library. These items may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::compat::config::run_service;
+    pub use crate::process::run_command_line as run;
+}

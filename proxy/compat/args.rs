@@ -1,7 +1,7 @@
 //! The released struct of flags. It gets no further fields, because programs build and match it.
 //!
 //! Its traits of argh are written by hand. Unlike derived ones, they know all flags and spellings that
-//! [`parse`](crate::cli::parse) does, and no error repeats a password.
+//! [`parse`](crate::compat::cli::parse) does, and no error repeats a password.
 
 use std::path::PathBuf;
 use std::sync::LazyLock;
@@ -20,17 +20,17 @@ use ipnet::IpNet;
 use parsers::proxy_protocol::Version;
 use tokio_rustls::rustls::pki_types::ServerName;
 
-use crate::cli::definitions::{DEFINITIONS, HELP, Scope};
-use crate::cli::help::{ABOUT, help};
-use crate::cli::{
+use crate::services::telemetry::LogFormat;
+use crate::settings::cli::definitions::{DEFINITIONS, HELP, Scope};
+use crate::settings::cli::help::{ABOUT, help};
+use crate::settings::cli::{
     AdminAddress, Flags, ForListener, ListenAddress, Shell, Upstream, read, without_url_password,
 };
-use crate::telemetry::LogFormat;
 
 /// Declares [`Args`], and its conversions from and to the fields of [`Flags`] with the same names.
 macro_rules! released_args {
     ($($field:ident: $kind:ty,)+) => {
-        /// The values of flags. Each field has the name of its flag, which [`flags`](crate::cli::flags()) describes.
+        /// The values of flags. Each field has the name of its flag, which [`flags`](crate::settings::cli::flags()) describes.
         #[derive(Clone, Debug, PartialEq, Eq)]
         pub struct Args { $(pub $field: $kind,)+ }
 

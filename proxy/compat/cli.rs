@@ -7,7 +7,7 @@ use std::process::ExitCode;
 pub use gate::policy::{LimitSpecError, SizeError, group_spec, limit_spec};
 
 pub use super::args::Args;
-use crate::cli::{
+use crate::settings::cli::{
     AdminAddress, EarlyExit, Flags, Invocation, OutputStream, TypedFlag, conclude, read,
 };
 
@@ -62,7 +62,7 @@ pub type Stop = EarlyExit;
 #[deprecated = "use `OutputStream`"]
 pub type Stream = OutputStream;
 
-/// The result of [`crate::cli::parse`] can be used like [`Args`].
+/// The result of [`crate::compat::cli::parse`] can be used like [`Args`].
 impl Deref for CommandLine {
     type Target = Args;
 

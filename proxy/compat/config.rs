@@ -13,12 +13,13 @@ use gate::protocols::{OnUnknown, ProtocolChoice, Settings};
 use ipnet::IpNet;
 use parsers::proxy_protocol::Version;
 
-use crate::cli::{AdminAddress, CommandLine, EarlyExit, Flags, ListenAddress};
-use crate::config::{
+use crate::compat::cli::CommandLine;
+use crate::process::run::{RunError, Sidecar};
+use crate::services::telemetry::LogSettings;
+use crate::settings::cli::{AdminAddress, EarlyExit, Flags, ListenAddress};
+use crate::settings::config::{
     Declaration, Destination, LimitsFile, ListenerConfig, Problems, Setup, UpstreamTls,
 };
-use crate::run::{RunError, Sidecar};
-use crate::telemetry::LogSettings;
 
 /// The complete configuration.
 #[derive(Debug)]
@@ -203,12 +204,12 @@ impl Sidecar {
 
 /// Carries out a command line, with the program's name first. Returns the configuration if the proxy is to run.
 pub fn dispatch(argv: &[OsString]) -> Result<Option<Config>, EarlyExit> {
-    Ok(crate::commands::carry_out(argv)?.map(Config::of))
+    Ok(crate::process::commands::carry_out(argv)?.map(Config::of))
 }
 
 /// Runs the proxy as the whole process.
 pub fn run_service(config: Config) -> Result<crate::DrainOutcome, RunError> {
-    crate::internal::serve(config.resolve())
+    crate::process::serve(config.resolve())
 }
 
 /// For each listener, its position among those that the flags declare; none if a program has added it. A

@@ -7,8 +7,8 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 pub use self::negotiate_client as welcome;
-pub use crate::listen::match_proxy_header as beginning;
-use crate::listen::{
+pub use crate::sockets::listen::match_proxy_header as beginning;
+use crate::sockets::listen::{
     IncomingClient, ListenerSettings, Negotiation, PortSharing, PortState, ProxyHeaderMatch,
     Reception, Rejection, accept_for,
 };

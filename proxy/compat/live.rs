@@ -6,10 +6,12 @@ use std::sync::Arc;
 use gate::protocols::Settings;
 use tokio::net::TcpListener;
 
-use crate::telemetry::Metrics;
+use crate::compat::telemetry::Metrics;
 use crate::tools::Suggestion;
 use crate::tools::live::facts::{Facts, Question};
-use crate::tools::live::{page, report, socket};
+use crate::tools::live::socket;
+use crate::tools::shared::report;
+use crate::tools::top::page;
 
 /// Where the facts come from. The settings may be those of the start.
 #[derive(Clone, Debug)]

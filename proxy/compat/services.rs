@@ -1,83 +1,20 @@
-//! The released types that hold parts of the [`Services`] and of the [`Flags`].
+//! The released ways to use the shared services, which other programs know as `Metrics`.
 
-use std::net::SocketAddr;
-use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use gate::Direction;
 use gate::internal::SharedSettings;
 use gate::policy::{ByteSize, Limit, Policy, PolicySpec};
-use gate::protocols::{OnUnknown, Protocol, ProtocolChoice, Settings};
-use tokio::net::{TcpListener, TcpStream};
+use gate::protocols::{Protocol, Settings};
+use tokio::net::TcpListener;
 
-use crate::admin::AdminPort;
-use crate::cli::Flags;
-use crate::lifecycle::Lifecycle;
-use crate::memory::Memory;
-use crate::pending::PendingClients;
-use crate::quotas::QuotaUsage;
-use crate::relay::{Relay, serve_client};
-use crate::services::Services;
-use crate::telemetry::{MetricRegistry, Metrics, ProtocolMetrics, RefusalLog, Sums, Traffic};
-use crate::upstream::{BrokerProbes, Route};
-
-/// State and settings that all connections share. [`Config`](crate::config::Config) explains most of the fields.
-#[derive(Debug)]
-pub struct RelayContext {
-    pub settings: Arc<Settings>,
-    pub protocol: ProtocolChoice,
-    pub on_unknown: OnUnknown,
-    pub max_connections: Option<NonZeroUsize>,
-    pub handshake_timeout: Duration,
-    pub connect_timeout: Duration,
-    pub linger: Duration,
-    pub metrics: Arc<Metrics>,
-    pub lifecycle: Arc<Lifecycle>,
-    pub client_counts: Arc<ClientCounts>,
-}
-
-/// The numbers of clients in each state, and the memory that they share.
-#[derive(Debug, Default)]
-pub struct ClientCounts {
-    pending: Arc<PendingClients>,
-    quotas: Arc<QuotaUsage>,
-    memory: Arc<Memory>,
-}
-
-impl ClientCounts {
-    /// Clients without a broker connection: each will need another socket.
-    pub fn without_broker(&self) -> u64 {
-        self.pending.without_broker()
-    }
-}
-
-/// Serves one client in a task on this thread. A panic ends only this connection.
-pub fn serve(shared: &Arc<RelayContext>, route: &Arc<Route>, client: TcpStream, peer: SocketAddr) {
-    serve_client(&Arc::new(resolve(shared)), route, None, None, client, peer);
-}
-
-fn resolve(shared: &RelayContext) -> Relay {
-    Relay {
-        has_issuer: shared.settings.policy.has_issuer(),
-        services: Arc::new(Services {
-            lifecycle: Arc::clone(&shared.lifecycle),
-            pending_clients: Arc::clone(&shared.client_counts.pending),
-            quotas: Arc::clone(&shared.client_counts.quotas),
-            memory: Arc::clone(&shared.client_counts.memory),
-            ..shared.metrics.with_settings(&shared.settings)
-        }),
-        flags: Flags {
-            protocol: shared.protocol,
-            on_unknown: shared.on_unknown,
-            max_connections: shared.max_connections.map_or(0, NonZeroUsize::get),
-            handshake_timeout: shared.handshake_timeout,
-            connect_timeout: shared.connect_timeout,
-            linger: shared.linger,
-            ..Flags::default()
-        },
-    }
-}
+use super::telemetry::Metrics;
+use crate::services::lifecycle::Lifecycle;
+use crate::services::telemetry::{MetricRegistry, ProtocolMetrics, RefusalLog};
+use crate::services::traffic::{Sums, Traffic};
+use crate::sockets::admin::AdminPort;
+use crate::sockets::upstream::BrokerProbes;
 
 /// Answers requests until the task ends. `/brokerz` reports only what the attempts of clients have shown.
 pub async fn serve_admin(listener: TcpListener, metrics: Arc<Metrics>, lifecycle: Arc<Lifecycle>) {
@@ -99,13 +36,6 @@ impl Metrics {
         let none = Limit::new(ByteSize(0), "");
         let unused = Settings::new(Policy::compile(&PolicySpec::new(none.clone(), none)));
         Ok(Self::around(registry, SharedSettings::new(unused)))
-    }
-
-    pub(crate) fn with_settings(&self, settings: &Arc<Settings>) -> Self {
-        Self {
-            settings: SharedSettings::new(Arc::clone(settings)),
-            ..self.clone()
-        }
     }
 
     pub fn refusals(&self) -> &RefusalLog {
@@ -175,25 +105,4 @@ impl Metrics {
     pub fn draining(&self) {
         self.metrics.families.draining.set(1);
     }
-}
-
-#[cfg(test)]
-#[test]
-#[allow(deprecated, reason = "an embedder sets the issuer in this way")]
-fn the_issuer_of_a_context_outlasts_settings_without_one() {
-    use crate::traffic::tests::unlimited;
-    let context = RelayContext {
-        settings: Arc::new(Settings::new(unlimited().with_issuer())),
-        protocol: ProtocolChoice::Auto,
-        on_unknown: OnUnknown::Close,
-        max_connections: None,
-        handshake_timeout: Duration::MAX,
-        connect_timeout: Duration::MAX,
-        linger: Duration::MAX,
-        metrics: Arc::new(Metrics::new(&[], &[], &[]).unwrap()),
-        lifecycle: Arc::default(),
-        client_counts: Arc::default(),
-    };
-    context.settings.replace(Settings::new(unlimited()));
-    assert!(resolve(&context).has_issuer);
 }

@@ -7,7 +7,7 @@ use gate::policy::Policy;
 use gate::protocols::{Opening, Recognition};
 
 use super::record::ConnectionRecord;
-use crate::listen::{ProxyHeaderMatch, match_proxy_header};
+use crate::sockets::listen::{ProxyHeaderMatch, match_proxy_header};
 use crate::transport::ClientOrigin;
 
 /// The result for a client's first bytes.

@@ -7,8 +7,8 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::Relay;
+use crate::sockets::upstream::{ConnectError, OwnConnectionEntry};
 use crate::transport::{self};
-use crate::upstream::{ConnectError, OwnConnectionEntry};
 
 /// The way to a client's broker.
 pub(super) enum Dial<'a, B> {

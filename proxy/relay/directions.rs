@@ -20,7 +20,7 @@ use super::closing::{Closing, SocketView};
 use super::forwarder::{Awaited, Forwarder, Round, Sockets, Source};
 use super::quota::Pacer;
 use super::watch::DirectionSnapshot;
-use crate::memory::{Budget, BufferSizes, Memory};
+use crate::services::memory::{Budget, BufferSizes, Memory};
 use crate::transport::{Socket, SocketOption, TcpStatus};
 
 /// Both directions. Each is named by the side that sends its bytes.

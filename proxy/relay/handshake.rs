@@ -14,7 +14,7 @@ use tokio::time::{Instant, Sleep, sleep_until};
 use tokio_util::sync::PollSemaphore;
 
 use super::time_share::Ticket;
-use crate::pending::UnidentifiedSlot;
+use crate::services::logins::UnidentifiedSlot;
 
 /// The time limit and the slot of a client that the broker has not accepted.
 #[derive(Debug)]

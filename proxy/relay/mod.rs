@@ -1,4 +1,4 @@
-//! One client and its broker connection, from accept to close.
+//! One client and its broker connection, from accept to close. It may use `sockets` and everything below that.
 //!
 //! The relay owns sockets, buffers, back-pressure, half close and timeouts. The gate decides what
 //! happens to the bytes, and the relay knows nothing about frames. The relay connects to the broker
@@ -8,6 +8,7 @@
 mod admission;
 mod buffers;
 mod closing;
+mod compat;
 mod detect;
 mod dial;
 mod directions;
@@ -43,6 +44,7 @@ use tokio::net::TcpStream;
 use tokio::time::Instant;
 use tracing::warn;
 
+pub use self::compat::*;
 use self::dial::{BrokerConnection, Dial, broker_lost, record_failure};
 use self::handshake::Handshake;
 use self::pump::{Pump, PumpEvent};
@@ -53,14 +55,13 @@ use self::takeover::drain_grace;
 use self::task::run_relay;
 use self::time_share::Ticket;
 pub(crate) use self::time_share::TimeShare;
-use crate::cli::Flags;
-pub use crate::compat::relay::*;
-use crate::memory::{Memory, Reservation};
-use crate::pending::UnidentifiedSlot;
 use crate::services::Services;
-use crate::telemetry::Milestone;
+use crate::services::logins::UnidentifiedSlot;
+use crate::services::memory::{Memory, Reservation};
+use crate::services::telemetry::Milestone;
+use crate::settings::cli::Flags;
+use crate::sockets::upstream::{BrokerLeg, ConnectError, Route};
 use crate::transport::Socket;
-use crate::upstream::{BrokerLeg, ConnectError, Route};
 
 /// What all connections share.
 #[derive(Debug)]

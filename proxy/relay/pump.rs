@@ -27,11 +27,11 @@ use super::takeover::Takeover;
 use super::timers::{Deadline, Timers};
 use super::watch::{ClientState, Watch};
 use super::{BrokerConnection, Counted, Relay};
-use crate::lifecycle::{Notices, ShutdownStage};
-use crate::memory::{Pressure, Rest};
-use crate::telemetry::{Incident, Milestone};
+use crate::services::lifecycle::{Notices, ShutdownStage};
+use crate::services::memory::{Pressure, Rest};
+use crate::services::telemetry::{Incident, Milestone};
+use crate::sockets::upstream::OwnConnectionEntry;
 use crate::transport::{self, Socket, SocketOption};
-use crate::upstream::OwnConnectionEntry;
 
 /// One connection.
 pub(super) struct Pump<S: Socket> {

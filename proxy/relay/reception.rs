@@ -10,10 +10,10 @@ use tokio::net::TcpStream;
 
 use super::time_share::{Ticket, TimeShare};
 use super::{Relay, serve_client};
-use crate::listen::{self, Newcomer, Reception};
-use crate::memory::{Room, RunQueue};
-use crate::pending::Silence;
-use crate::upstream::{BrokerLeg, Route};
+use crate::services::logins::Silence;
+use crate::services::memory::{Room, RunQueue};
+use crate::sockets::listen::{self, Newcomer, Reception};
+use crate::sockets::upstream::{BrokerLeg, Route};
 
 /// The clients of one listener on one thread.
 pub(crate) struct ClientReception {

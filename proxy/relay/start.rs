@@ -26,15 +26,15 @@ use super::pump::Pump;
 use super::record::ConnectionRecord;
 use super::time_share::Ticket;
 use super::{BrokerConnection, Needs, Relay, broker_lost};
-use crate::listen::{
+use crate::services::memory::ReceiverKind;
+use crate::services::telemetry::{Incident, Milestone};
+use crate::services::traffic::ProblemKind::{ClientRejected, UnknownForwarded};
+use crate::sockets::listen::{
     IncomingClient, Negotiation, Rejection, answer_http_check, is_http_check, looks_like,
     requests_websocket,
 };
-use crate::memory::ReceiverKind;
-use crate::telemetry::{Incident, Milestone};
-use crate::traffic::ProblemKind::{ClientRejected, UnknownForwarded};
+use crate::sockets::upstream::{self, BrokerLeg, ConnectError, Route};
 use crate::transport::{BrokerSizes, Socket, SocketStream};
-use crate::upstream::{self, BrokerLeg, ConnectError, Route};
 
 /// A connection with a known protocol.
 pub(super) struct StartedRelay<'a, S: Socket> {

@@ -11,7 +11,7 @@ use gate::{Ending, Reason};
 
 use super::Relay;
 use super::record::ConnectionRecord;
-use crate::telemetry::Incident;
+use crate::services::telemetry::Incident;
 
 /// Runs the start of a connection, but not during an emergency. Returns `None` if it is closed for lack of memory.
 ///

@@ -25,8 +25,8 @@ use super::forwarder::{Awaited, Forwarder};
 use super::parts::ConnectionParts;
 use super::record::ConnectionRecord;
 use super::timers::Deadline;
-use crate::pending::{LoginKey, Registration};
-use crate::telemetry::Milestone;
+use crate::services::logins::{LoginKey, Registration};
+use crate::services::telemetry::Milestone;
 use crate::transport::Socket;
 
 /// A connection that the next login of its client will replace.

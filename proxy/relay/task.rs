@@ -8,7 +8,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use super::pump::{Pump, PumpEvent};
-use crate::telemetry::contain_turn;
+use crate::services::telemetry::contain_turn;
 use crate::transport::Socket;
 
 /// The state of a task.

@@ -24,7 +24,7 @@ use tokio::sync::Notify;
 use tokio::task::yield_now;
 use tokio::time::Instant;
 
-use crate::lock::lock;
+use crate::services::lock::lock;
 
 /// The time of one thread. [`TimeShare::run`] has to run on it.
 #[derive(Debug, Default)]

@@ -10,7 +10,7 @@ use gate::{PerSide, Side};
 use tokio::time::Instant;
 
 use super::forwarder::Awaited;
-use crate::memory::{Memory, Stall};
+use crate::services::memory::{Memory, Stall};
 
 /// What the last look has shown.
 #[derive(Debug)]

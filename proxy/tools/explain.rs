@@ -9,17 +9,17 @@ use gate::internal::{
 use gate::policy::{
     AddressSyntax, Direction, Explanation, Identity, Limit, Mode, OnOversize, Question,
 };
+use gate::protocols::ProtocolChoice;
 use gate::protocols::mqtt::VhostSource;
 
 use super::live::ask_for_snapshot;
 use super::snapshot::{NodeLimits, Snapshots};
-use crate::cli::subcommands::RUNNING;
-use crate::cli::subcommands::wanted_address;
-use crate::cli::{self, EarlyExit, counted};
-use crate::config::report::LIMITS;
-use crate::config::selectors::corrected;
-use crate::config::{ProtocolChoice, Setup, limits_file};
-use crate::names::without_signatures;
+use crate::services::names::without_signatures;
+use crate::settings::cli::subcommands::{RUNNING, wanted_address};
+use crate::settings::cli::{self, EarlyExit, counted};
+use crate::settings::config::report::LIMITS;
+use crate::settings::config::selectors::corrected;
+use crate::settings::config::{Setup, limits_file};
 
 /// The output for the words after `explain`.
 pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {

@@ -1,5 +1,5 @@
-//! The operator's tools. They read the rules and the `traffic` tables, and no message passes through them. Only
-//! `commands` and `run` call them.
+//! The operator's tools. They read the rules and the `traffic` tables, and no message passes through them. They
+//! may use `sockets` and everything below that, but not `relay`.
 //!
 //! | module | job |
 //! | --- | --- |
@@ -15,10 +15,10 @@
 //! | `shared` | what several commands need |
 
 mod explain;
-pub mod live;
+pub(crate) mod live;
 mod merge;
 mod plan;
-mod shared;
+pub(crate) mod shared;
 mod snapshot;
 mod state;
 mod suggest;
@@ -26,7 +26,7 @@ mod suggest;
 pub(crate) mod test_site;
 #[cfg(test)]
 mod tests;
-pub mod top;
+pub(crate) mod top;
 mod verify;
 
 pub(crate) use explain::{EXPLAIN_HELP, explain};

@@ -12,8 +12,8 @@ use super::shared::collect::Suggestion;
 use super::shared::report::FullReport;
 use super::snapshot::restore;
 use super::snapshot::tests::Node;
-use crate::traffic::tests::fields_of;
-use crate::traffic::{ConnectionTraffic, ProblemKind};
+use crate::services::traffic::tests::fields_of;
+use crate::services::traffic::{ConnectionTraffic, ProblemKind};
 
 pub(crate) struct TestSite {
     pub(crate) node: Node,

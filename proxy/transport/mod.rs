@@ -1,9 +1,9 @@
-//! Byte streams over TCP, TLS and WebSocket.
+//! Byte streams over TCP, TLS and WebSocket. This is the lowest folder, so it uses only the other crates.
 //!
-//! The relay reads and writes a [`SocketStream`] on each side. [`crate::listen`] and
-//! [`crate::upstream`] create them. [`ClientOrigin`] holds the addresses of a client, always in their
-//! [`canonical`] form.
+//! The relay reads and writes a [`SocketStream`] on each side. `sockets` creates these. [`ClientOrigin`] holds the
+//! addresses of a client, always in their [`canonical`] form.
 
+mod compat;
 mod decrypt;
 pub mod descriptors;
 pub(crate) mod expected_panic;
@@ -24,7 +24,7 @@ use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
-pub use crate::compat::transport::*;
+pub use compat::*;
 pub(crate) use records::Records;
 pub(crate) use socket::{Socket, SocketOption, TcpStatus};
 pub(crate) use system::can_choose_first_buffer;

@@ -137,7 +137,7 @@ fn anchors(page: &Path) -> Vec<String> {
 }
 
 /// The files with this extension in a folder and in its subfolders.
-fn files_in(folder: &Path, extension: &str) -> Vec<PathBuf> {
+pub(crate) fn files_in(folder: &Path, extension: &str) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();

@@ -32,6 +32,7 @@ mod failover;
 #[cfg(target_os = "linux")]
 mod faults;
 mod hints;
+mod layers;
 mod limits;
 mod limits_file;
 mod live;

@@ -8,9 +8,9 @@ use gate::policy::Mode;
 use gate::{Ending, Reason};
 use tokio::time::Instant;
 
-use crate::quotas::{Leniency, NoPlace, OpenDebt};
 use crate::relay::record::ConnectionRecord;
-use crate::telemetry::{QuotaEvent, Restraint};
+use crate::services::quotas::{Leniency, NoPlace, OpenDebt};
+use crate::services::telemetry::{QuotaEvent, Restraint};
 
 /// A held login.
 #[derive(Debug)]

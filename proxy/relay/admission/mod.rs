@@ -37,8 +37,8 @@ use super::handshake::Handshake;
 use super::parts::ConnectionParts;
 use super::quota::Pacer;
 use super::record::ConnectionRecord;
-use crate::quotas::{Leniency, Place};
-use crate::telemetry::{QuotaEvent, Restraint};
+use crate::services::quotas::{Leniency, Place};
+use crate::services::telemetry::{QuotaEvent, Restraint};
 use crate::transport::Socket;
 
 /// How far one client has been admitted. A connection to which no such rule applies has none, and pays nothing.

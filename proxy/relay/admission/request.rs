@@ -8,10 +8,10 @@ use gate::internal::{AnyRule, QuotaNames, RelayGate};
 use gate::policy::{Identity, Policy, Quota, QuotaKind};
 
 use super::hold::{HoldCause, Obstacle};
-use crate::quotas::{Leniency, Place, PlaceRequest, QuotaUsage};
 use crate::relay::quota::Rate;
 use crate::relay::record::ConnectionRecord;
-use crate::telemetry::{QuotaEvent, Restraint};
+use crate::services::quotas::{Leniency, Place, PlaceRequest, QuotaUsage};
+use crate::services::telemetry::{QuotaEvent, Restraint};
 
 /// A client's request for admission, with the names that its gate knows now.
 pub(super) struct Request<'a> {

@@ -1,4 +1,4 @@
-//! When a TLS client needs one of the [`Permits`](crate::memory::Permits), and how long it keeps it.
+//! When a TLS client needs one of the [`Permits`](crate::services::memory::Permits), and how long it keeps it.
 //!
 //! A client that sleeps in the middle of large records counts as having a permit. No client waits until permits
 //! are lacking. From then on, its stream is read in slices that end between two records. A slice needs a permit if more
@@ -22,7 +22,7 @@ use tokio::task::coop::has_budget_remaining;
 use tokio::time::Instant;
 
 use super::Awaited;
-use crate::memory::{Memory, Permit, Permits, Precedence, Reservation, WindowFit};
+use crate::services::memory::{Memory, Permit, Permits, Precedence, Reservation, WindowFit};
 use crate::transport::{Records, Socket};
 
 /// The claim of a client to a permit. Boxed, because most connections never have one.

@@ -49,7 +49,7 @@ use super::buffers::LARGE;
 use super::closing::{ClosingEvent, StreamState};
 use super::quota::Pacer;
 use super::record::InFlight;
-use crate::memory::Memory;
+use crate::services::memory::Memory;
 use crate::transport::Socket;
 
 /// One direction of a connection.

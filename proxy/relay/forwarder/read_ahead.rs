@@ -12,8 +12,8 @@ use gate::contract::{FrameKind, FrameRole, Outline};
 use gate::internal::RelayGate;
 use tokio::io::AsyncRead;
 
-use crate::memory::{Budget, Loan, Priority};
 use crate::relay::buffers::Buffer;
+use crate::services::memory::{Budget, Loan, Priority};
 
 /// The bytes that were read ahead.
 #[derive(Debug, Default)]

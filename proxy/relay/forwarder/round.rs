@@ -6,9 +6,9 @@ use std::task::Context;
 use gate::internal::{Observer, RelayGate};
 use gate::{Meter, Side};
 
-use crate::memory::TurnMemory;
 use crate::relay::admission::Admission;
 use crate::relay::closing::{Closing, ClosingEvent};
+use crate::services::memory::TurnMemory;
 
 /// The parts of the connection that both directions use.
 pub(in crate::relay) struct Round<'a, 'b, 'm> {

@@ -4,7 +4,7 @@
 
 use tokio::time::Instant;
 
-use crate::memory::{Budget, BufferSizes, Memory, Resize, SinkFacts, SourceFacts};
+use crate::services::memory::{Budget, BufferSizes, Memory, Resize, SinkFacts, SourceFacts};
 use crate::transport::{Socket, SocketOption};
 
 /// The sizes of one direction, with the sockets of its sender and its receiver.
@@ -96,8 +96,8 @@ mod tests {
     use tokio::net::{TcpListener, TcpStream};
 
     use super::*;
-    use crate::memory::tests::{TestGauge, percent};
-    use crate::memory::{ChargedBuffers, ClientCost, ReceiverKind};
+    use crate::services::memory::tests::{TestGauge, percent};
+    use crate::services::memory::{ChargedBuffers, ClientCost, ReceiverKind};
     use crate::transport::SocketStream;
 
     #[tokio::test]

@@ -24,11 +24,13 @@ use super::gather::{Coming, FLOOD_MARK, Gathering};
 use super::read_ahead::{AheadFindings, ReadAhead};
 use super::sink::Sink;
 use super::sizing::Sizing;
-use crate::memory::{Budget, BufferSizes, Memory, Permits, Pressure, ReceiverKind, TurnMemory};
 use crate::relay::buffers::{Buffer, LARGE};
 use crate::relay::handshake::HandshakeMemory;
+use crate::services::memory::{
+    Budget, BufferSizes, Memory, Permits, Pressure, ReceiverKind, TurnMemory,
+};
+use crate::sockets::upstream::FIRST_BYTES;
 use crate::transport::{self, Records, Socket};
-use crate::upstream::FIRST_BYTES;
 
 /// The input of one direction.
 #[derive(Debug, Default)]

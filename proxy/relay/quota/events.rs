@@ -9,8 +9,8 @@ use std::time::Duration;
 use gate::policy::Mode;
 use tokio::time::Instant;
 
-use crate::quotas::OpenDebt;
-use crate::telemetry::{QuotaEvent, Restraint};
+use crate::services::quotas::OpenDebt;
+use crate::services::telemetry::{QuotaEvent, Restraint};
 
 /// The events of one client.
 #[derive(Debug)]

@@ -14,11 +14,11 @@ use tokio::time::Instant;
 use super::events::Events;
 use super::rate::Rate;
 use super::rates::{Overdraft, Rates};
-use crate::quotas::Nanos;
 use crate::relay::Relay;
 use crate::relay::closing::{Closing, ClosingEvent};
 use crate::relay::forwarder::{AheadFindings, Awaited, GateInput, ReadAhead};
-use crate::telemetry::{QuotaEvent, Restraint};
+use crate::services::quotas::Nanos;
+use crate::services::telemetry::{QuotaEvent, Restraint};
 
 /// An accepted client that has a rate, or is still behind because it had one.
 #[derive(Debug)]

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use gate::policy::{Quota, QuotaKind};
 
-use crate::quotas::{Bucket, Debt, DebtKeys, Nanos, QuotaUsage};
+use crate::services::quotas::{Bucket, Debt, DebtKeys, Nanos, QuotaUsage};
 
 /// A rate that applies to a client.
 #[derive(Debug)]

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use tokio_util::sync::PollSemaphore;
 
 use super::rate::Rate;
-use crate::quotas::{Nanos, OpenDebt, nanos_since};
+use crate::services::quotas::{Nanos, OpenDebt, nanos_since};
 
 /// All rates of a client. A message waits for one after the other.
 #[derive(Debug)]
@@ -325,7 +325,7 @@ mod tests {
     use gate::policy::Quota;
 
     use super::*;
-    use crate::quotas::{DebtKeys, QuotaUsage};
+    use crate::services::quotas::{DebtKeys, QuotaUsage};
 
     #[tokio::test(start_paused = true)]
     async fn only_a_message_that_has_passed_alone_is_waived() {

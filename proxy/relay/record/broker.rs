@@ -8,9 +8,10 @@ use gate::{Ending, Limits, PerSide};
 
 use super::largest_sent::LargestSent;
 use crate::services::Services;
-use crate::telemetry::{ConnectionFields, Incident};
-use crate::traffic::Note;
-use crate::upstream::BrokerLeg;
+use crate::services::names::ConnectionFields;
+use crate::services::telemetry::Incident;
+use crate::services::traffic::Note;
+use crate::sockets::upstream::BrokerLeg;
 
 #[derive(Debug, Default)]
 pub(super) struct BrokerEvidence {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use gate::internal::{BrokerLimit, LimitSign};
 use gate::{Reason, VerdictKind};
 
-use crate::traffic::Note;
+use crate::services::traffic::Note;
 
 #[derive(Debug, Default)]
 pub(super) struct LargestSent {

@@ -7,13 +7,13 @@ use gate::internal::{ControlExcess, Hints, RelayGate, is_debugged};
 use gate::{Direction, Limits, NotAccepted, Refusal, Side, VerdictKind};
 use tokio::time::Instant;
 
-use crate::names::bounded;
 use crate::services::Services;
-use crate::telemetry::{
-    self, ConnectionFields, DroppedMessages, Incident, MessageLine, OTHER, ProtocolMetrics,
-    RefusalEvent, RefusalRemarks,
+use crate::services::names::{ConnectionFields, bounded};
+use crate::services::telemetry::{
+    self, DroppedMessages, Incident, MessageLine, OTHER, ProtocolMetrics, RefusalEvent,
+    RefusalRemarks,
 };
-use crate::traffic::ProblemKind;
+use crate::services::traffic::ProblemKind;
 
 /// A message or frame that waits for its line.
 #[derive(Debug)]

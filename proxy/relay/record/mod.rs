@@ -30,13 +30,14 @@ use self::tracer::Tracer;
 use super::admission::Obstacle;
 use super::closing::{Closing, DENIED};
 use crate::services::Services;
-use crate::telemetry::{
-    self, ActiveConnection, ConnectionFields, ConnectionSummary, ConnectionTraffic, Incident,
-    MessageLine, Milestone, NoticeState, ProtocolMetrics, QuotaEvent, UNKNOWN,
+use crate::services::names::ConnectionFields;
+use crate::services::telemetry::{
+    self, ActiveConnection, ConnectionSummary, Incident, MessageLine, Milestone, NoticeState,
+    ProtocolMetrics, QuotaEvent, UNKNOWN,
 };
-use crate::traffic::ProblemKind;
+use crate::services::traffic::{ConnectionTraffic, ProblemKind};
+use crate::sockets::upstream::BrokerLeg;
 use crate::transport::{self, Hop};
-use crate::upstream::BrokerLeg;
 
 /// Counts and logs what happens on one connection.
 #[derive(Debug)]

@@ -10,11 +10,11 @@ use gate::{PerSide, Phase, Side};
 use tokio::time::Instant;
 use tracing::Level;
 
-use crate::names::ConnectionFields;
 use crate::relay::closing::Closing;
 use crate::relay::directions::SIDES;
 use crate::relay::forwarder::Awaited;
-use crate::telemetry::Milestone;
+use crate::services::names::ConnectionFields;
+use crate::services::telemetry::Milestone;
 
 /// Whether a connection is traced.
 ///

@@ -10,7 +10,7 @@ use std::time::Duration;
 use gate::internal::{ConsumerStatus, JobScope};
 use tokio::time::Instant;
 
-use crate::cli::DrainJobs;
+use crate::settings::cli::DrainJobs;
 
 /// What the shutdown of a connection waits for.
 ///

@@ -18,7 +18,7 @@ use self::pauses::Pauses;
 use super::closing::ClosingEvent;
 use super::parts::ConnectionParts;
 use super::timers::Deadline;
-use crate::lifecycle::{BarrierMember, Enrolment, Lifecycle};
+use crate::services::lifecycle::{BarrierMember, Enrolment, Lifecycle};
 use crate::transport::Socket;
 
 pub(super) struct Shutdown {

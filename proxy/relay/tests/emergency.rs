@@ -9,7 +9,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::relay::{dial_once, relay};
 use super::*;
-use crate::memory::tests::{TestGauge, percent};
+use crate::services::memory::tests::{TestGauge, percent};
 use crate::transport::SocketStream;
 
 #[tokio::test]

@@ -1,7 +1,7 @@
 //! The ends of connections reach the detection of login loops.
 
 use super::*;
-use crate::traffic::ProblemKind;
+use crate::services::traffic::ProblemKind;
 
 const CONNECT_AS_PUMP: &[u8] = b"\x10\x10\0\x04MQTT\x04\x02\0\0\0\x04pump";
 

@@ -2,7 +2,7 @@
 
 use super::protocols::TestProtocol;
 use super::*;
-use crate::memory::tests::{LIMIT, TestGauge, percent};
+use crate::services::memory::tests::{LIMIT, TestGauge, percent};
 
 /// The value of `sizegate_lost_bytes_total`.
 pub(super) fn lost_bytes(shared: &Relay, direction: &str) -> usize {

@@ -6,7 +6,7 @@ use gate::policy::{Quota, QuotaKind, Quotas};
 
 use super::losses::lost_bytes;
 use super::*;
-use crate::memory::Memory;
+use crate::services::memory::Memory;
 
 /// A sizegate whose clients share this amount in a period.
 pub(in crate::relay) fn with_rate(

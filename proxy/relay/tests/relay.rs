@@ -12,8 +12,8 @@ use crate::relay::dial::{Dial, dial_again};
 use crate::relay::handshake::Handshake;
 use crate::relay::start::start_relay;
 use crate::relay::{BrokerConnection, Relay, establish, run_relay};
+use crate::sockets::upstream::ConnectError;
 use crate::transport::Socket;
-use crate::upstream::ConnectError;
 
 /// Starts a [`relay`] as a task.
 pub(super) fn spawn_relay<S, D>(

@@ -243,7 +243,7 @@ pub(super) fn with_rules(lines: &str) -> Arc<Relay> {
 
 pub(super) fn reload(shared: &Relay, lines: &str) {
     let flags = ["--no-advertise".to_owned()];
-    let settings = crate::config::limits_file::settings_of(&flags, Some(lines.into()));
+    let settings = crate::settings::config::limits_file::settings_of(&flags, Some(lines.into()));
     shared.settings().replace(settings.unwrap());
     shared.services.lifecycle.notify_connections().wake_all();
 }

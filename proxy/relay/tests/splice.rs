@@ -128,7 +128,7 @@ async fn a_widened_connection_splices_again_after_small_messages() {
 #[tokio::test]
 async fn a_fleet_beyond_the_sizing_rule_copies_30_kb_even_after_a_spliced_download() {
     for (fleet, is_spliced) in [(1, true), (1_000, false)] {
-        let (memory, _) = crate::memory::tests::TestGauge::memory();
+        let (memory, _) = crate::services::memory::tests::TestGauge::memory();
         let clients = Arc::clone(memory.clients());
         let mut sockets = RelaySockets::within(memory).await;
         cross(&mut sockets, &publish(300_000), usize::MAX).await;

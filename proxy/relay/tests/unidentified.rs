@@ -3,8 +3,8 @@
 use gate::contract::Ceiling;
 
 use super::*;
-use crate::pending::{LARGE_BUFFERS, Silence, UnidentifiedClients};
 use crate::relay::handshake::SMALL_BUFFER;
+use crate::services::logins::{LARGE_BUFFERS, Silence, UnidentifiedClients};
 
 /// The first part of a CONNECT of 100,000 bytes, which is more than a small buffer holds.
 fn unfinished_connect() -> Vec<u8> {

@@ -10,8 +10,8 @@ use super::facts::Question;
 use super::no_socket as socket;
 #[cfg(all(target_os = "linux", not(portable)))]
 use super::socket;
-use crate::cli::EarlyExit;
-use crate::cli::subcommands::{stray_argument, wanted_address};
+use crate::settings::cli::EarlyExit;
+use crate::settings::cli::subcommands::{stray_argument, wanted_address};
 use crate::tools::shared::collect::Suggestion;
 use crate::tools::shared::marks::with_marks;
 use crate::tools::shared::report::FullReport;

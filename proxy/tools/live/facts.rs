@@ -7,16 +7,16 @@ use gate::internal::{ClientRule, denials};
 use gate::policy::{Direction, Mode, Policy, Quota, QuotaKind, RuleUsage, Volume};
 use tokio::task::spawn_blocking;
 
-use crate::brokers::{RepeatedCut, RuleUse};
-use crate::names::without_signatures;
 use crate::services::Services;
+use crate::services::brokers::{RepeatedCut, RuleUse};
+use crate::services::names::without_signatures;
+use crate::services::traffic::ProblemReport;
 use crate::tools::shared::collect::{Suggestion, full_report};
 use crate::tools::shared::draft::size_text;
 use crate::tools::shared::observed::{Observed, Oversized};
 use crate::tools::shared::report::{FullReport, RuleReport, VolumeReport};
 use crate::tools::shared::state_caveats;
 use crate::tools::snapshot;
-use crate::traffic::ProblemReport;
 
 /// Where the facts come from.
 #[derive(Clone, Debug)]

@@ -5,18 +5,14 @@ pub(crate) mod facts;
 #[cfg(not(all(target_os = "linux", not(portable))))]
 mod no_socket;
 #[cfg(all(target_os = "linux", not(portable)))]
-pub mod socket;
+pub(crate) mod socket;
 /// The socket of `sizegate top`, which only Linux has.
 #[cfg(not(all(target_os = "linux", not(portable))))]
-pub mod socket {
+pub(crate) mod socket {
     pub(crate) use super::no_socket::serve_site;
     pub use super::no_socket::{ask, bind, find};
-    pub use crate::compat::live::serve_socket as serve;
 }
 #[cfg(all(test, target_os = "linux", not(portable)))]
 mod tests;
 
-// These were released under this path.
-pub use super::shared::report;
-pub use super::top::{self, page};
 pub(crate) use ask::{ask_for_checks, ask_for_snapshot, ask_for_suggestion};

@@ -16,7 +16,6 @@ use tokio::time::{sleep, timeout};
 use tracing::warn;
 
 use super::facts::{Facts, Question};
-pub use crate::compat::live::serve_socket as serve;
 use crate::tools::Site;
 use crate::tools::shared::collect::Suggestion;
 

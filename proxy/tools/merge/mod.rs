@@ -14,9 +14,9 @@ use gate::policy::{Rule, Selector};
 use gate::protocols::mqtt::VhostSource;
 
 use self::review::MAY_REFUSE;
-use crate::cli::{self, EarlyExit};
-use crate::config::limits::Rules;
-use crate::config::{Problem, check_values, limits_file};
+use crate::settings::cli::{self, EarlyExit};
+use crate::settings::config::limits::Rules;
+use crate::settings::config::{Problem, check_values, limits_file};
 use crate::tools::shared::draft::{
     Draft, IDLE, Line, REMARK, SendLimit, SendRules, selectors_text,
 };

@@ -3,7 +3,7 @@
 use gate::internal::{AnyRule, Difference, Effect, RuleId, Surplus};
 use gate::policy::AddressSyntax;
 
-use crate::cli::counted;
+use crate::settings::cli::counted;
 use crate::tools::shared::draft::{Line, REMARK, limit_text};
 
 /// Marks the line of the rule with this id. `surplus` is what the union itself knows about that rule.

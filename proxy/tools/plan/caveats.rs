@@ -7,14 +7,14 @@ use gate::policy::{AddressSyntax, Limit};
 use gate::{Direction, VerdictKind};
 
 use super::change::Change;
-use crate::brokers::{RuleUse, protocol_of};
+use crate::services::brokers::{RuleUse, protocol_of};
+use crate::services::traffic::{Note, ProblemKind, SizeClass};
 use crate::tools::shared::broker_side::{REMINDER, needs_reminder};
 use crate::tools::shared::draft::size_text;
 use crate::tools::shared::observed::{Observed, UNDATED};
 use crate::tools::shared::state_caveats;
 use crate::tools::shared::text::{bytes, last_seen};
 use crate::tools::shared::watch_time::Tightening;
-use crate::traffic::{Note, ProblemKind, SizeClass};
 
 /// The notes on a change, for the nodes that have made these observations.
 pub(super) fn of(change: &Change, observed: &[&Observed]) -> Vec<String> {

@@ -7,14 +7,14 @@ use std::sync::Arc;
 use gate::Direction;
 use gate::policy::{Limit, Rule, Selector};
 
-use crate::cli::{self, EarlyExit, Invocation};
-use crate::config::limits::{SEND_LIMITS, policy_spec};
-use crate::config::{Problems, Warning, limits_file};
-use crate::names::without_signatures;
+use crate::services::names::without_signatures;
+use crate::services::traffic::replay::Judge;
+use crate::services::traffic::{ByDirection, Note};
+use crate::settings::cli::{self, EarlyExit, Invocation};
+use crate::settings::config::limits::{SEND_LIMITS, policy_spec};
+use crate::settings::config::{Problems, Warning, limits_file};
 use crate::tools::shared::draft::REPLACES_FLAGS;
 use crate::tools::snapshot::{NodeLimits, Process};
-use crate::traffic::replay::Judge;
-use crate::traffic::{ByDirection, Note};
 
 /// The file to try.
 pub(super) struct NewFile<'a> {

@@ -8,9 +8,9 @@ use gate::policy::{AddressSyntax, Identity, Policy, Selector};
 use serde::Serialize;
 
 use super::change::Change;
-use crate::names::ClientKey;
+use crate::services::names::ClientKey;
+use crate::services::traffic::{ClientRow, MOST_CLIENTS};
 use crate::tools::shared::observed::Observed;
-use crate::traffic::{ClientRow, MOST_CLIENTS};
 
 /// A client that may log in today, and would be denied.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]

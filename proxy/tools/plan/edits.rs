@@ -7,7 +7,7 @@ use gate::internal::RuleName;
 use serde::Serialize;
 
 use super::change::{Change, CompiledLimits};
-use crate::config::report::is_exemption;
+use crate::settings::config::report::is_exemption;
 use crate::tools::shared::draft::{selectors_text, size_text};
 
 /// One flag that is added, removed or given another value.

@@ -20,14 +20,14 @@ use super::denied::{self, DeniedClient};
 use super::edits::{Edit, edits};
 use super::hidden::{Doubts, HiddenMessages, Reach, compare};
 use super::outranked::{self, Outranking};
-use crate::cli::EarlyExit;
+use crate::services::traffic::{Note, Peaks, Sighting, SizeClass, smallest_similar};
+use crate::settings::cli::EarlyExit;
 use crate::tools::shared::broker_side::only_delivered;
 use crate::tools::shared::marks::are_several;
 use crate::tools::shared::observed::Observed;
 use crate::tools::shared::text::is_near;
 use crate::tools::shared::{state_caveats, watch_time};
 use crate::tools::snapshot::Process;
-use crate::traffic::{Note, Peaks, Sighting, SizeClass, smallest_similar};
 
 /// The result. The fields are the keys of `--json`, and each list of rows has the largest first.
 #[derive(Debug, Default, Serialize)]

@@ -27,9 +27,9 @@ use std::path::Path;
 use self::change::NewFile;
 use self::forecast::{Forecast, Verdict};
 use super::live::ask::read_or_ask;
-use crate::cli::subcommands::{PlanArgs, refuse_address_beside_snapshots};
-use crate::cli::{EarlyExit, FAILED};
-use crate::config::limits_file::{read_text, read_text_from};
+use crate::settings::cli::subcommands::{PlanArgs, refuse_address_beside_snapshots};
+use crate::settings::cli::{EarlyExit, FAILED};
+use crate::settings::config::limits_file::{read_text, read_text_from};
 use crate::tools::shared::text::json_text;
 
 /// The output and the exit code. Fails without a usable file or without observations to read.

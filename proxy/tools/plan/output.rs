@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 use unicode_width::UnicodeWidthStr;
 
 use super::forecast::{Forecast, Row, Verdict};
-use crate::cli::counted;
+use crate::settings::cli::counted;
 use crate::tools::shared::draft::size_text;
 use crate::tools::shared::marks::NO_USER;
 use crate::tools::shared::text::{

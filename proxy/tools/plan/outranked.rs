@@ -9,7 +9,7 @@ use gate::internal::{Comparison, HiddenNames, PartlyKnown, RuleReach, default_li
 
 use super::change::Change;
 use super::hidden::noted;
-use crate::traffic::Note;
+use crate::services::traffic::Note;
 
 /// For each changed rule, the rules that outrank it, each with the clients for which it does.
 pub(super) type Outranking = BTreeMap<String, BTreeMap<String, BTreeSet<String>>>;

@@ -10,8 +10,8 @@ use super::collect::Reporter;
 use super::marks::{MANY_USERS, NO_USER, are_several};
 use super::observed::Observed;
 use super::report::AddressReport;
-use crate::names::MARK;
-use crate::traffic::{AddressLoad, Load, SizeClass, smallest_similar};
+use crate::services::names::MARK;
+use crate::services::traffic::{AddressLoad, Load, SizeClass, smallest_similar};
 
 /// What is known about an address, or about its part in one vhost.
 #[derive(Default)]

@@ -7,7 +7,7 @@ use gate::internal::delivered_topics;
 use gate::policy::AddressSyntax;
 use gate::{Meter, VerdictKind};
 
-use crate::traffic::SizeClass;
+use crate::services::traffic::SizeClass;
 
 /// Whether the broker has named no limit for a class, and many brokers would refuse this size at their defaults.
 pub(crate) fn needs_reminder(class: &SizeClass, limit: u64) -> bool {

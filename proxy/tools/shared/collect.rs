@@ -15,7 +15,7 @@ use super::address_rows::address_rows;
 use super::marks::{Enforcement, with_marks};
 use super::observed::{Observed, Oversized};
 use super::report::{
-    ClientName, Count, DirectionReport, FullReport, Latest, LiveReport, MessageReport, OtherLimit,
+    ClientName, Count, DirectionReport, FullReport, LiveReport, MessageReport, OtherLimit,
     OtherRefusal, OtherRefusals, OversizedReport, RemoteGuestReport,
 };
 use super::rows::Rows;
@@ -23,13 +23,13 @@ use super::search::Search;
 use super::text::window_text;
 use super::timeline::{Rate, slots};
 use super::watch_time;
-use crate::telemetry::{ClientKey, ClientSums, NotedMessage, Sums};
-use crate::tools::suggest::{Suggested, Watched, suggest};
-use crate::traffic::replay::Judge;
-use crate::traffic::{
-    ByDirection, ClientRow, Figures, MOST_CLIENTS, MOST_MESSAGES, Note, Peak, Peaks, ProblemKind,
-    ProblemReport,
+use crate::services::names::ClientKey;
+use crate::services::traffic::replay::Judge;
+use crate::services::traffic::{
+    ByDirection, ClientRow, ClientSums, Figures, Latest, MOST_CLIENTS, MOST_MESSAGES, Note,
+    NotedMessage, Peak, Peaks, ProblemKind, ProblemReport, Sums,
 };
+use crate::tools::suggest::{Suggested, Watched, suggest};
 
 /// Whether a report contains the suggested limits file. With many rules, that costs more than all other facts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

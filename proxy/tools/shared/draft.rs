@@ -8,7 +8,7 @@ use gate::internal::RuleId;
 use gate::policy::{Group, Rule, Selector, group_spec, limit_spec};
 
 use super::text::last_seen;
-use crate::cli::{self, TypedFlag};
+use crate::settings::cli::{self, TypedFlag};
 
 /// A limits file without errors.
 #[derive(Debug, Default)]

@@ -7,8 +7,8 @@ use gate::Direction;
 use super::marks::NO_USER;
 use super::report::{AddressReport, ClientName, FullReport, GroupReport, MessageReport};
 use super::search::parts;
-use crate::names::MARK;
-use crate::traffic::ProblemReport;
+use crate::services::names::MARK;
+use crate::services::traffic::ProblemReport;
 
 /// Gives each row its single names, and the indexes of its refusals and problems.
 pub(super) fn link_rows(full: &mut FullReport) {

@@ -8,15 +8,13 @@ use serde::{Deserialize, Serialize};
 use super::attention::attention;
 use super::links::link_rows;
 use super::recency::mark_outdated;
-use super::report::{
-    FullReport, GroupDirection, GroupReport, Latest, Mark, RuleReport, SPAN_SECONDS,
-};
+use super::report::{FullReport, GroupDirection, GroupReport, Mark, RuleReport, SPAN_SECONDS};
 use super::search::index_rows;
 use super::text::is_near;
-use crate::names::MARK;
-use crate::telemetry::Restraint;
-use crate::traffic::{
-    MARKED, MAX_COUNTED, MAX_USERS, MOST_CLIENTS, MOST_MESSAGES, ProblemKind, ProblemReport,
+use crate::services::names::MARK;
+use crate::services::telemetry::Restraint;
+use crate::services::traffic::{
+    Latest, MARKED, MAX_COUNTED, MAX_USERS, MOST_CLIENTS, MOST_MESSAGES, ProblemKind, ProblemReport,
 };
 
 /// Whether sizegate refuses anything.

@@ -24,7 +24,7 @@ pub(super) mod links;
 pub(super) mod marks;
 pub(super) mod observed;
 pub(super) mod recency;
-pub mod report;
+pub(crate) mod report;
 mod rows;
 pub(super) mod search;
 pub(super) mod state_caveats;

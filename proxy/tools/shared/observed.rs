@@ -6,10 +6,9 @@ use std::time::Duration;
 use gate::{Direction, VerdictKind};
 
 use super::report::{RuleReport, SourceReport};
-use crate::telemetry::{NotedMessage, Sums};
-use crate::traffic::{
-    ClientRow, EarlierStarts, Figures, Latest, LiveFigures, Note, ProblemReport, SizeClass,
-    TimelineCopy, UserSums, replay,
+use crate::services::traffic::{
+    ClientRow, EarlierStarts, Figures, Latest, LiveFigures, Note, NotedMessage, ProblemReport,
+    SizeClass, Sums, TimelineCopy, UserSums, replay,
 };
 
 /// The observations.

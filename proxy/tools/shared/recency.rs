@@ -8,8 +8,8 @@ use gate::internal::RuleName;
 use serde::Serialize;
 
 use super::report::{FullReport, OversizedReport};
-use crate::names::{is_altered, without_signatures};
-use crate::traffic::{Outdated, ProblemKind, ProblemReport};
+use crate::services::names::{is_altered, without_signatures};
+use crate::services::traffic::{Outdated, ProblemKind, ProblemReport};
 
 /// The most urgent first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]

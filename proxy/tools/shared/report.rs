@@ -10,12 +10,11 @@ use serde::{Deserialize, Serialize};
 use super::attention::Attention;
 use super::marks::{Enforcement, Standing};
 use super::search::{FoundBy, Search};
+use super::text::json_text;
 use super::timeline::{Rate, SlotReport};
-pub use crate::compat::live::LiveFacts;
-use crate::tools::shared::text::json_text;
-pub use crate::traffic::Latest;
-use crate::traffic::RuleSizes;
-use crate::traffic::{ByDirection, Load, Outdated, ProblemReport, Tally};
+use crate::services::traffic::{
+    ByDirection, Latest, Load, Outdated, ProblemReport, RuleSizes, Tally,
+};
 
 /// What an operator wants to know.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -13,14 +13,14 @@ use gate::{Direction, VerdictKind};
 use super::collect::{Reporter, count, name};
 use super::marks::{NO_USER, are_several};
 use super::report::{
-    ClientDirection, ClientName, ClientReport, Count, GroupDirection, GroupReport, Latest,
+    ClientDirection, ClientName, ClientReport, Count, GroupDirection, GroupReport,
 };
 use super::timeline::Rate;
-use crate::cli::counted;
-use crate::traffic::{
-    Busiest, ClientRow, Figures, Load, LoginFigures, MAX_USERS, MOST_CLIENTS, Note, Peaks, Recent,
-    Returning, Sighting, UserSums,
+use crate::services::traffic::{
+    Busiest, ClientRow, Figures, Latest, Load, LoginFigures, MAX_USERS, MOST_CLIENTS, Note, Peaks,
+    Recent, Returning, Sighting, UserSums,
 };
+use crate::settings::cli::counted;
 
 pub(super) struct Rows<'a>(pub(super) &'a Reporter<'a>);
 

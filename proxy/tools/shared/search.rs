@@ -16,7 +16,7 @@ use super::links::linked;
 use super::marks::NO_USER;
 use super::report::{AddressReport, FullReport, GroupReport, MessageReport, RuleReport};
 use super::timeline::BusyLists;
-use crate::traffic::ProblemReport;
+use crate::services::traffic::ProblemReport;
 
 /// Indexes into [`Search::terms`]. A row with parts for its vhosts has only its own name, and its parts have the rest.
 pub(crate) type FoundBy = Vec<usize>;

@@ -6,7 +6,7 @@
 use gate::policy::Policy;
 
 use super::observed::Observed;
-use crate::traffic::ProblemKind;
+use crate::services::traffic::ProblemKind;
 
 /// All caveats, for a node with this policy in force.
 pub(crate) fn all(observed: &Observed, policy: &Policy) -> Vec<String> {

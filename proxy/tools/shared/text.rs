@@ -6,9 +6,9 @@ use serde::Serialize;
 use unicode_width::UnicodeWidthStr;
 
 use super::draft::size_text;
-use crate::cli::counted;
-use crate::names::is_deceptive;
-use crate::traffic::{Outdated, ProblemReport};
+use crate::services::names::is_deceptive;
+use crate::services::traffic::{Outdated, ProblemReport};
+use crate::settings::cli::counted;
 
 /// A table with a title.
 #[derive(Debug)]

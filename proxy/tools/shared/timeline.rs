@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use super::collect::name;
 use super::marks::NO_USER;
-use super::report::{Count, Latest};
+use super::report::Count;
 use super::search::FoundBy;
-use crate::traffic::{Load, Loads, MOST_CLIENTS, Party, Slot, TimelineCopy};
+use crate::services::traffic::{Latest, Load, Loads, MOST_CLIENTS, Party, Slot, TimelineCopy};
 
 /// The forwarded messages, as an average of about the last ten seconds.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

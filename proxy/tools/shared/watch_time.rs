@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use super::report::SourceReport;
-use crate::cli::counted;
+use crate::settings::cli::counted;
 
 /// The seconds of the node that has watched longest, in all its starts together.
 pub(crate) fn longest<'a>(sources: impl Iterator<Item = &'a SourceReport>) -> Option<u64> {

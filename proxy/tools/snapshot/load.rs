@@ -14,14 +14,14 @@ use gate::{Direction, VerdictKind};
 use tokio::time::Instant;
 
 use super::format::{self, Spans, Ways};
-use crate::names::bounded;
-use crate::telemetry::{ClientKey, ClientSums, NotedMessage, Sums};
+use crate::services::names::{ClientKey, bounded};
+use crate::services::traffic::{
+    ClientRow, ClientSums, DatedSize, EarlierStarts, Figures, Latest, MAX_COUNTED, MAX_OF_KIND,
+    MAX_SHARERS, Note, NotedMessage, Peaks, ProblemReport, RuleSizes, Sighting, SizeClass, Sums,
+    Tally, UserSums,
+};
 use crate::tools::shared::observed::{Observed, Oversized};
 use crate::tools::shared::report::{RuleReport, VolumeReport};
-use crate::traffic::{
-    ClientRow, DatedSize, EarlierStarts, Figures, Latest, MAX_COUNTED, MAX_OF_KIND, MAX_SHARERS,
-    Note, Peaks, ProblemReport, RuleSizes, Sighting, SizeClass, Tally, UserSums,
-};
 
 /// What the other snapshots and the clock add to one snapshot.
 pub(super) struct Loader<'a> {

@@ -32,7 +32,7 @@ use self::format::{FORMAT, Header, Snapshot, VERSION};
 pub(crate) use self::restore::{restore, sizes_of};
 pub(crate) use self::store::write;
 pub(crate) use self::union::{NodeLimits, Process};
-use crate::cli::EarlyExit;
+use crate::settings::cli::EarlyExit;
 use crate::tools::shared::collect::{Suggestion, full_report};
 use crate::tools::shared::report::FullReport;
 use crate::tools::shared::text::printable;

@@ -15,13 +15,13 @@ use tokio::time::Instant;
 use super::format::{self, Snapshot};
 use super::load::{Loader, text};
 use super::{parse, store};
-use crate::config::limits_file::{line_of, settings_of};
-use crate::names::without_signatures;
 use crate::services::Services;
+use crate::services::names::without_signatures;
+use crate::services::traffic::replay::Reassignment;
+use crate::services::traffic::{DatedSize, EarlierStarts, EarlierTables, Route, SizeClass};
+use crate::settings::config::limits_file::{line_of, settings_of};
 use crate::tools::shared::observed::Observed;
 use crate::tools::shared::state_caveats::is_lasting;
-use crate::traffic::replay::Reassignment;
-use crate::traffic::{DatedSize, EarlierStarts, EarlierTables, Route, SizeClass};
 
 /// What a snapshot has added.
 #[derive(Debug, Default)]

@@ -11,12 +11,13 @@ use gate::{Direction, VerdictKind};
 use tokio::time::Instant;
 
 use super::format::{self, Spans, Ways};
-use crate::config::differs_on_disk;
-use crate::names::without_signatures;
-use crate::telemetry::{ClientKey, NotedMessage, Sums};
+use crate::services::names::{ClientKey, without_signatures};
+use crate::services::traffic::{
+    Figures, Latest, Note, NotedMessage, Peaks, ProblemReport, SizeClass, Sums, Tally,
+};
+use crate::settings::config::differs_on_disk;
 use crate::tools::shared::observed::Observed;
 use crate::tools::shared::report::{RuleReport, VolumeReport};
-use crate::traffic::{Figures, Latest, Note, Peaks, ProblemReport, SizeClass, Tally};
 
 /// The snapshot of the process with this id.
 pub(crate) fn write(observed: &Observed, policy: &Policy, process: u64) -> String {

@@ -5,12 +5,12 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::config::limits_file::settings_of;
 use crate::services::Services;
+use crate::services::traffic::tests::{fields_of, judged};
+use crate::settings::config::limits_file::settings_of;
 use crate::tools::live::facts::Facts;
 use crate::tools::top::once::everything;
 use crate::tools::top::screen::tests::Desk;
-use crate::traffic::tests::{fields_of, judged};
 
 /// One start of one sizegate.
 pub(crate) struct Node(pub(crate) Facts);
@@ -252,7 +252,7 @@ fn no_edited_number_overflows_and_no_edited_text_becomes_a_flag_or_an_escape() {
         node.send("u", "c", "a/b", size);
     }
     node.0.services.traffic().problems().add(
-        crate::traffic::ProblemKind::ClientRejected,
+        crate::services::traffic::ProblemKind::ClientRejected,
         &fields_of("u"),
         "text",
     );

@@ -17,13 +17,14 @@ use tokio::time::Instant;
 use super::format::{Limits, Source};
 use super::load::{Loader, count, text};
 use super::{SnapshotFile, restarts};
-use crate::config::limits_file::settings_of;
-use crate::telemetry::Sums;
+use crate::services::traffic::{
+    self, Busiest, ClientRow, Figures, ProblemReport, Sums, Tally, UserSums,
+};
+use crate::settings::config::limits_file::settings_of;
 use crate::tools::shared::observed::{Observed, UNDATED};
 use crate::tools::shared::report::{RuleReport, SourceReport, VolumeReport};
 use crate::tools::shared::state_caveats;
 use crate::tools::shared::text::printable;
-use crate::traffic::{self, Busiest, ClientRow, Figures, ProblemReport, Tally, UserSums};
 
 /// What one process has observed.
 pub(crate) struct Process {

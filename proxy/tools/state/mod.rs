@@ -29,9 +29,9 @@ use tracing::{info, warn};
 use self::folder::{FILE, StateError};
 use self::saver::{CHECK_INTERVAL, Occasion, Saver};
 use super::live::facts::Facts;
-use crate::lock::lock;
 use crate::services::Services;
-use crate::traffic::ProblemKind;
+use crate::services::lock::lock;
+use crate::services::traffic::ProblemKind;
 
 /// The state of a running sizegate.
 pub(crate) struct State {

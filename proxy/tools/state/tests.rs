@@ -6,7 +6,7 @@ use tempfile::tempdir;
 
 use super::folder::{DRAFT, LOCK, sync_folder};
 use super::*;
-use crate::memory::tests::{TestGauge, percent};
+use crate::services::memory::tests::{TestGauge, percent};
 use crate::tools::snapshot::tests::Node;
 
 /// One start of a sizegate with a state.

@@ -7,7 +7,7 @@ use gate::VerdictKind;
 
 use super::revision::Target;
 use super::trial::Trial;
-use crate::traffic::SizeClass;
+use crate::services::traffic::SizeClass;
 
 /// The highest useful size of each limit whose clients all have a named limit, for their upstream and protocol.
 pub(super) fn ceilings(

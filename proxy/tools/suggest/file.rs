@@ -12,16 +12,17 @@ use super::outliers::is_large;
 use super::proposals::{Change, Exception, Proposal, proposals};
 use super::revision::{Revision, Target};
 use super::summary::{summary, tightening};
-use crate::config::differs_on_disk;
-use crate::telemetry::ClientSums;
+use crate::services::traffic::replay::Judge;
+use crate::services::traffic::{
+    COPY_FACTOR, ClientSums, Note, ProblemKind, ProblemReport, SizeClass, with_room,
+};
+use crate::settings::config::differs_on_disk;
 use crate::tools::shared::broker_side::{REMINDER, needs_reminder, only_delivered};
 use crate::tools::shared::draft::{
     Draft, IDLE, Line, REMARK, REPLACES_FLAGS, SendLimit, SendRules, limit_text, selectors_text,
 };
 use crate::tools::shared::text::last_seen;
 use crate::tools::shared::watch_time;
-use crate::traffic::replay::Judge;
-use crate::traffic::{COPY_FACTOR, Note, ProblemKind, ProblemReport, SizeClass, with_room};
 
 /// What sizegate has seen.
 pub(crate) struct Watched<'a> {

@@ -10,7 +10,7 @@ use gate::internal::{RuleId, deciding_rules};
 use gate::policy::{Mode, Policy};
 
 use super::patterns::patterns;
-use crate::traffic::SizeClass;
+use crate::services::traffic::SizeClass;
 
 /// A size class as the limits in force see it.
 pub(super) struct Observation<'a> {

@@ -4,8 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::traffic::shape::{has_name, shape, words};
-use crate::traffic::{MIN_SUGGESTED, Note, SizeClass, with_room};
+use crate::services::traffic::shape::{has_name, shape, words};
+use crate::services::traffic::{MIN_SUGGESTED, Note, SizeClass, with_room};
 
 /// The classes of one pattern without those of its outliers.
 ///

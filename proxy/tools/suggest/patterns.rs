@@ -13,8 +13,8 @@ use std::collections::{BTreeSet, HashMap};
 use gate::policy::AddressSyntax;
 
 use super::outliers::{is_large, senders};
-use crate::traffic::shape::{UNSAFE, has_name, shape, words};
-use crate::traffic::{Note, SizeClass};
+use crate::services::traffic::shape::{UNSAFE, has_name, shape, words};
+use crate::services::traffic::{Note, SizeClass};
 
 /// The pattern of each class. It is empty if nothing in the address will last.
 pub(super) fn patterns(classes: &[SizeClass]) -> Vec<String> {

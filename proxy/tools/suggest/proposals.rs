@@ -11,7 +11,7 @@ use super::observations::Observation;
 use super::revision::{Revision, Target};
 use super::selectors::{Selectors, for_exception};
 use super::trial::Trial;
-use crate::traffic::{MIN_SUGGESTED, SizeClass, with_room, with_room_below_floor};
+use crate::services::traffic::{MIN_SUGGESTED, SizeClass, with_room, with_room_below_floor};
 
 /// A change that would permit a message.
 pub(super) struct Proposal<'a> {

@@ -27,8 +27,8 @@ use super::outliers::is_large;
 use super::selectors::{self, Selectors};
 use super::trial::Trial;
 use super::wishes::{LimitChange, Wish, wishes};
+use crate::services::traffic::{SizeClass, with_room};
 use crate::tools::shared::draft::{SendRules, selectors_text};
-use crate::traffic::{SizeClass, with_room};
 
 /// The changes to the limits in force.
 pub(super) struct Revision<'a> {

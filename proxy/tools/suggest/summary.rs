@@ -13,12 +13,11 @@ use std::ptr;
 use gate::Histogram;
 
 use super::revision::{Revision, Target};
-use crate::cli::counted;
-use crate::telemetry::ClientSums;
+use crate::services::traffic::{ClientSums, SizeClass, with_room};
+use crate::settings::cli::counted;
 use crate::tools::shared::draft::{Line, REMARK, size_text};
 use crate::tools::shared::text::bytes;
 use crate::tools::shared::watch_time::Tightening;
-use crate::traffic::{SizeClass, with_room};
 
 /// The lines of the summary. `proposals` is the number of rules that the file only proposes.
 pub(super) fn summary(

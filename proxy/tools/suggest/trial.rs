@@ -6,7 +6,7 @@ use gate::internal::{ClientRules, PolicyOptions, build_policy, options};
 use gate::internal::{RuleId, deciding_rules};
 use gate::policy::{AddressSyntax, ByteSize, Group, Limit, Policy, PolicySpec, Rule, Selector};
 
-use crate::traffic::SizeClass;
+use crate::services::traffic::SizeClass;
 
 /// Some rules in the order of the file. Each has a key of type `K`, by which the caller knows it.
 pub(super) struct Trial<K> {

@@ -17,8 +17,8 @@ use gate::internal::RuleId;
 use super::observations::Observation;
 use super::outliers::{is_large, is_lone, usual};
 use super::selectors::{self, Selectors};
-use crate::traffic::SizeClass;
-use crate::traffic::shape::stem;
+use crate::services::traffic::SizeClass;
+use crate::services::traffic::shape::stem;
 
 /// An observation that the revision is to permit.
 pub(super) struct Wish {

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use gate::Direction::ToBroker;
 
 use super::random_sites::Dice;
+use crate::services::traffic::Load;
 use crate::tools::test_site::TestSite;
 use crate::tools::top::once::everything;
 use crate::tools::top::screen::tests::{Desk, expect};
-use crate::traffic::Load;
 
 /// A cycle of 1,000 messages. `chatty` has a tenth of them, in one block, and `heavy` a tenth of the bytes.
 fn cycle(dice: &mut Dice, number: u64, shape: &Shape) -> Vec<(String, u64)> {

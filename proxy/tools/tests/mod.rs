@@ -24,10 +24,10 @@ use super::shared::collect::Suggestion;
 use super::snapshot::Snapshots;
 use super::snapshot::tests::Node;
 use super::top::once::everything;
-use crate::config::limits_file::settings_of;
-use crate::names::ConnectionFields;
-use crate::traffic::ConnectionTraffic;
-use crate::traffic::tests::fields_of;
+use crate::services::names::ConnectionFields;
+use crate::services::traffic::ConnectionTraffic;
+use crate::services::traffic::tests::fields_of;
+use crate::settings::config::limits_file::settings_of;
 
 const PASSES: &str = "would still pass";
 const DAY: Duration = Duration::from_secs(86_400);

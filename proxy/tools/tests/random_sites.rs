@@ -1,7 +1,7 @@
 //! Compares the tools with the plain list of all messages, on seeded sites. `SITES=500` plays more of them.
 
 use super::*;
-use crate::traffic::MOST_CLIENTS;
+use crate::services::traffic::MOST_CLIENTS;
 
 /// SplitMix64.
 pub(super) struct Dice(pub(super) u64);

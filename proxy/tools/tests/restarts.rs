@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 use super::cases::has;
 use super::random_sites::Dice;
 use super::*;
+use crate::services::traffic::ProblemKind;
 use crate::tools::shared::report::FullReport;
 use crate::tools::snapshot::restore;
-use crate::traffic::ProblemKind;
 
 const FIRST_LIMIT: &str = "--max-message-size 1Mi";
 

@@ -2,8 +2,8 @@
 
 use gate::Direction;
 
-use crate::tools::shared::report::{Latest, SPAN_SECONDS};
-use crate::traffic::Load;
+use crate::services::traffic::{Latest, Load};
+use crate::tools::shared::report::SPAN_SECONDS;
 
 #[derive(Clone, Debug)]
 pub(super) struct Query {

@@ -4,14 +4,14 @@ use gate::policy::ByteSize;
 use gate::protocols::Settings;
 
 use super::once::everything;
+use crate::services::traffic::ProblemKind;
+use crate::services::traffic::tests::{fields_of, unlimited};
 use crate::telemetry::Metrics;
 use crate::tools::live::facts::Facts;
 use crate::tools::shared::collect::Suggestion;
 use crate::tools::shared::draft::size_text as limit;
 use crate::tools::shared::text::{bytes, exact_limit};
 use crate::tools::test_site::TestSite;
-use crate::traffic::ProblemKind;
-use crate::traffic::tests::{fields_of, unlimited};
 
 pub(crate) fn facts(listen: &str) -> Facts {
     let settings = gate::internal::SharedSettings::new(Settings::new(unlimited()));

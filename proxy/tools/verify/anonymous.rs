@@ -12,7 +12,7 @@ use super::exposure::serving;
 use super::guest::{is_held_by_mosquitto, is_held_by_rabbitmq};
 use super::sockets::{Inode, LocatedBroker, OpenPort, locate};
 use super::{Check, Topic};
-use crate::brokers::BrokerStates;
+use crate::services::brokers::BrokerStates;
 
 /// What the running sizegate has recorded. Each upstream is `HOST:PORT`.
 #[derive(Debug, Default, Serialize, Deserialize)]

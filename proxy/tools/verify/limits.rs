@@ -7,10 +7,10 @@ use gate::internal::{all_syntaxes, default_limit};
 use gate::policy::{Direction, Identity, Mode, Policy};
 
 use super::{Check, Status, Topic};
-use crate::cli::counted;
-use crate::names::without_signatures;
+use crate::services::names::without_signatures;
+use crate::services::traffic::SizeClass;
+use crate::settings::cli::counted;
 use crate::tools::shared::draft::size_text;
-use crate::traffic::SizeClass;
 
 /// `classes` show which kinds of clients the site has.
 pub(super) fn checks(policy: &Arc<Policy>, classes: &[SizeClass]) -> Vec<Check> {

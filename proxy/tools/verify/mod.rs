@@ -28,8 +28,8 @@ use serde::{Deserialize, Serialize};
 pub(crate) use self::site::Site;
 use self::site::SiteReport;
 use super::live::ask_for_checks;
-use crate::cli::EarlyExit;
-use crate::cli::subcommands::VerifyArgs;
+use crate::settings::cli::EarlyExit;
+use crate::settings::cli::subcommands::VerifyArgs;
 use crate::tools::shared::text::{json_text, printable};
 
 /// One line of the result. The fields are the keys of `--json`.

@@ -4,7 +4,7 @@ use gate::policy::Mode;
 use gate::protocols::{OnUnknown, Settings};
 
 use super::{Check, Topic, sentence};
-use crate::traffic::{ProblemKind, ProblemReport};
+use crate::services::traffic::{ProblemKind, ProblemReport};
 
 /// The match has no wildcard, so that a new kind cannot be forgotten.
 pub(super) fn check(

@@ -13,13 +13,13 @@ use tokio::task::spawn_blocking;
 
 use super::anonymous::AnonymousLogins;
 use super::{Check, Status, Topic, files, limits, problems, sentence};
-use crate::brokers::{BrokerState, BrokerStates, Conflict, RepeatedCut, RuleUse};
-use crate::cli::Invocation;
-use crate::config::{Destination, TlsFiles};
-use crate::names::without_signatures;
+use crate::services::brokers::{BrokerState, BrokerStates, Conflict, RepeatedCut, RuleUse};
+use crate::services::names::without_signatures;
+use crate::services::traffic::{ProblemKind, ProblemReport};
+use crate::settings::cli::Invocation;
+use crate::settings::config::{Destination, TlsFiles};
+use crate::sockets::upstream::BrokerProbes;
 use crate::tools::live::facts::Facts;
-use crate::traffic::{ProblemKind, ProblemReport};
-use crate::upstream::BrokerProbes;
 
 /// The ports and the brokers of a running sizegate.
 #[derive(Clone, Debug)]

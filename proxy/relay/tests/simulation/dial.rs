@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::scene::Dial;
 use super::stream::TestStream;
-use crate::upstream::ConnectError;
+use crate::sockets::upstream::ConnectError;
 
 pub(super) struct BrokerPort {
     dial: Dial,

@@ -14,9 +14,9 @@ use super::super::tls::CONFIGS;
 use super::super::{CONNACK_V311, CONNECT_V311, Setting, expect, log_in, with_memory};
 use super::network::SimSocket;
 use super::stream::TestStream;
-use crate::memory::Permit;
-use crate::memory::tests::{LIMIT, TestGauge, percent, take_permits};
 use crate::relay::Relay;
+use crate::services::memory::Permit;
+use crate::services::memory::tests::{LIMIT, TestGauge, percent, take_permits};
 use crate::transport::TlsSocket;
 
 struct Site {

@@ -27,9 +27,9 @@ use super::figures::Figures;
 use super::network::SimSocket;
 use super::scene::{MAX_HOLD, Scene};
 use super::transports::streams;
-use crate::memory::Memory;
-use crate::memory::tests::take_permits;
 use crate::relay::Relay;
+use crate::services::memory::Memory;
+use crate::services::memory::tests::take_permits;
 
 /// A scene and its results. Arrays have the client's entry first.
 pub(super) struct Played<'a> {

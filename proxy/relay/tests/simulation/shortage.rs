@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::dice::Dice;
-use crate::memory::{Gauge, Memory, MemoryUsage};
+use crate::services::memory::{Gauge, Memory, MemoryUsage};
 
 /// Other connections take this part of the limit for a while.
 #[derive(Clone, Copy, Debug)]

@@ -19,7 +19,7 @@ use super::recency::Recency;
 use super::report::{FullReport, GroupDirection, GroupReport, Mark};
 use super::search::FoundBy;
 use super::text::{bytes, count, exact_limit};
-use crate::traffic::Outdated;
+use crate::services::traffic::Outdated;
 
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Attention {

@@ -5,14 +5,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Attention, Severity};
-use crate::cli::counted;
-use crate::names::MARK;
-use crate::telemetry::Restraint;
+use crate::services::names::MARK;
+use crate::services::telemetry::Restraint;
+use crate::services::traffic::{MAX_OF_KIND, ProblemReport};
+use crate::settings::cli::counted;
 use crate::tools::shared::links::linked;
 use crate::tools::shared::recency::Recency;
 use crate::tools::shared::report::FullReport;
 use crate::tools::shared::text::{client_count, with_backlog, with_hint};
-use crate::traffic::{MAX_OF_KIND, ProblemReport};
 
 /// What the problems of one finding have in common.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -5,16 +5,16 @@ use gate::Direction::ToClient;
 use gate::policy::{AddressSyntax, Mode};
 use serde_json::json;
 
-use crate::names::ConnectionFields;
-use crate::telemetry::{QuotaEvent, Restraint};
+use crate::services::names::ConnectionFields;
+use crate::services::telemetry::{QuotaEvent, Restraint};
+use crate::services::traffic::tests::fields_of;
+use crate::services::traffic::{MAX_COUNTED, ProblemKind};
 use crate::tools::shared::collect::Suggestion;
 use crate::tools::shared::report::FullReport;
 use crate::tools::snapshot::Snapshots;
 use crate::tools::test_site::TestSite;
 use crate::tools::top::once::everything;
 use crate::tools::top::screen::tests::{Desk, expect};
-use crate::traffic::tests::fields_of;
-use crate::traffic::{MAX_COUNTED, ProblemKind};
 
 fn rows(site: &TestSite) -> Vec<String> {
     let list = site.report().attention.into_iter();

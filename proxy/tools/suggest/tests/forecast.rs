@@ -3,8 +3,8 @@
 use gate::policy::AddressSyntax::{self, Name, Node, Topic};
 
 use super::{Site, random, rules, run};
+use crate::services::traffic::tests::{Message, message};
 use crate::tools::merge::merge;
-use crate::traffic::tests::{Message, message};
 
 /// A day of a site. The last message is from a device that sends far too much.
 fn day(site: u64, day: u64, syntax: AddressSyntax) -> Vec<Message> {

@@ -7,11 +7,12 @@ use gate::policy::AddressSyntax::{self, Name, Node, Topic};
 use gate::policy::{ByteSize, Direction::ToBroker, Limit, Limits};
 
 use super::*;
-use crate::config::Setup;
-use crate::telemetry::{ConnectionFields, Traffic};
+use crate::services::names::ConnectionFields;
+use crate::services::traffic::Traffic;
+use crate::services::traffic::tests::{Message, fields_of, judged, message};
+use crate::settings::config::Setup;
 use crate::tools::merge::merge;
 use crate::tools::shared::draft::IDLE;
-use crate::traffic::tests::{Message, fields_of, judged, message};
 
 /// A sizegate with a limits file, whose clients all write addresses in one way. A sender is `USER@CLIENT`. It
 /// receives the messages with the address [`RECEIVED`].
@@ -25,7 +26,8 @@ impl Site {
     pub(super) fn new(text: &str, syntax: AddressSyntax) -> Self {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, text).unwrap();
-        let (line, _) = crate::cli::read(["--limits-file".into(), file.path().into()].into_iter());
+        let (line, _) =
+            crate::settings::cli::read(["--limits-file".into(), file.path().into()].into_iter());
         let config = Setup::check(&line).expect(text);
         Self {
             file,

@@ -17,8 +17,7 @@ use hyper::header::{
 use hyper::{Method, Request, Response, StatusCode};
 use tokio::net::TcpListener;
 
-use crate::admin::http::{self, found, method_not_allowed, text};
-pub use crate::compat::live::serve_page as serve;
+use crate::sockets::admin::http::{self, found, method_not_allowed, text};
 use crate::tools::live::facts::{Facts, Question};
 use crate::tools::shared::collect::Suggestion;
 

@@ -8,7 +8,7 @@ use ratatui::text::{Line, Span};
 
 use super::controls::Controls;
 use super::views::{VIEWS, View};
-use crate::cli::counted;
+use crate::settings::cli::counted;
 use crate::tools::shared::marks::Enforcement;
 use crate::tools::shared::report::FullReport;
 use crate::tools::shared::text::{age, printable};

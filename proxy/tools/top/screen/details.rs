@@ -5,8 +5,8 @@ use std::cmp::Reverse;
 use gate::Direction;
 
 use super::sheet::Sheet;
-use crate::cli::counted;
-use crate::names::without_signatures;
+use crate::services::names::without_signatures;
+use crate::settings::cli::counted;
 use crate::tools::shared::attention::{Attention, RowIndex};
 use crate::tools::shared::links::{indexes, is_row_of, linked};
 use crate::tools::shared::report::{Count, GroupDirection, GroupReport, RuleReport};

@@ -7,10 +7,10 @@ use ratatui::style::Color;
 use unicode_width::UnicodeWidthStr;
 
 use super::*;
+use crate::services::traffic::ProblemKind;
 use crate::tools::shared::marks::with_marks;
 use crate::tools::test_site::{TestSite, on_paused_clock};
 use crate::tools::top::once::everything;
-use crate::traffic::ProblemKind;
 
 /// A screen in a terminal of some size.
 pub(crate) struct Desk {

@@ -13,7 +13,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use super::columns::VHOST;
 use super::filter::Filter;
 use super::query::{Query, Span};
-use crate::cli::counted;
+use crate::services::traffic::ProblemKind;
+use crate::settings::cli::counted;
 use crate::tools::shared::attention::Attention;
 use crate::tools::shared::draft::size_text;
 use crate::tools::shared::marks::NO_USER;
@@ -22,7 +23,6 @@ use crate::tools::shared::report::{
 };
 use crate::tools::shared::text::{Heading, age, bytes, count, exact_limit, notable_age, printable};
 use crate::tools::shared::timeline::SlotReport;
-use crate::traffic::ProblemKind;
 
 #[derive(Debug, Default)]
 pub(crate) struct Listing<'a> {

@@ -1,6 +1,7 @@
 //! The tables of what needs attention, of the messages over their limit, and of other problems.
 
 use super::{Listing, Row, Scope, Subject, Tone};
+use crate::services::traffic::{Outdated, ProblemReport};
 use crate::tools::shared::attention::{Concern, Severity};
 use crate::tools::shared::recency::Recency;
 use crate::tools::shared::report::OversizedReport;
@@ -9,7 +10,6 @@ use crate::tools::shared::text::{
 };
 use crate::tools::top::columns::*;
 use crate::tools::top::query::Span;
-use crate::traffic::{Outdated, ProblemReport};
 
 pub(crate) fn attention<'a>(scope: &Scope<'a>) -> Listing<'a> {
     let all = &scope.full.attention;

@@ -8,7 +8,7 @@ use super::{
     Listing, Output, Row, Scope, Subject, Tone, bound, byte_rate, dated, listed, message_rate,
     share,
 };
-use crate::cli::counted;
+use crate::settings::cli::counted;
 use crate::tools::shared::report::{AddressReport, Count, GroupReport};
 use crate::tools::shared::text::{Heading, bytes, count};
 use crate::tools::top::columns::*;

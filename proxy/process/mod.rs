@@ -1,0 +1,58 @@
+//! The program as a whole: its start, its reloads and its end. It may use `relay`, `tools` and everything below them.
+//!
+//! | file | job |
+//! | --- | --- |
+//! | `commands` | decides what a command line asks for |
+//! | `ports`, `run` | open the ports, start the threads, and stop them again |
+//! | `readiness`, `signals` | talk to the service manager |
+//! | `reload`, `expiry` | follow the limits file and the TLS files |
+//! | `drain` | ends the connections one after the other |
+
+pub(crate) mod commands;
+pub(crate) mod drain;
+pub(crate) mod expiry;
+mod ports;
+mod readiness;
+pub(crate) mod reload;
+pub(crate) mod run;
+pub(crate) mod signals;
+#[cfg(test)]
+mod tests;
+
+use std::error::Error;
+use std::ffi::OsString;
+
+use self::drain::DrainOutcome;
+use self::readiness::report_readiness;
+use self::run::{FirstThread, RunError, Sidecar};
+use crate::services::{memory, telemetry};
+use crate::settings::cli::EarlyExit;
+use crate::settings::config::Setup;
+
+/// Carries out a command line, with the program's name first.
+pub fn run_command_line(argv: &[OsString]) -> Result<DrainOutcome, EarlyExit> {
+    match commands::carry_out(argv)? {
+        Some(setup) => serve(setup).map_err(|error| EarlyExit::failed(chain(&error))),
+        None => Ok(DrainOutcome::Clean),
+    }
+}
+
+/// Runs the proxy as the whole process. A program that embeds a sidecar has a log and a readiness of its own.
+pub(crate) fn serve(setup: Setup) -> Result<DrainOutcome, RunError> {
+    memory::avoid_huge_pages();
+    let (level, format) = (setup.flags.log_level, setup.flags.log_format);
+    telemetry::start(telemetry::LogSettings { level, format })?;
+    // A script that waits for a port may send a signal as soon as that accepts.
+    let first_thread = FirstThread::prepare()?;
+    Sidecar::open(setup)?.run_with(first_thread, report_readiness)
+}
+
+/// An error and its causes in one line.
+fn chain(mut error: &dyn Error) -> String {
+    let mut text = error.to_string();
+    while let Some(cause) = error.source() {
+        text = format!("{text}: {cause}");
+        error = cause;
+    }
+    text
+}

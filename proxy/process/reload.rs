@@ -1,0 +1,218 @@
+//! Reloads certificates and limits when their files change, and reports when certificates expire.
+//!
+//! Files are checked at a regular interval and after SIGHUP. Open connections keep their certificates,
+//! but use new limits. If a file is unusable, its previous contents stay in force.
+
+use std::future::pending;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use certs::Reload;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+use tracing::{info, warn};
+
+use super::expiry::Expiries;
+use super::signals::ReloadSignal;
+use crate::services::Services;
+use crate::services::traffic::ProblemKind;
+use crate::settings::config::report::{MAX_LISTED, is_exemption, listed};
+use crate::settings::config::{LimitsFile, LimitsReload, Problem, Problems, TlsFiles, Warning};
+
+/// The files that may change.
+#[derive(Debug)]
+pub(crate) struct Reloader {
+    pub(crate) tls: TlsFiles,
+    pub(crate) limits: Option<LimitsFile>,
+    /// The time between two checks; none checks only after SIGHUP.
+    pub(crate) interval: Option<Duration>,
+}
+
+/// The reason for a check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ReloadTrigger {
+    /// The interval is over.
+    Timer,
+    /// SIGHUP was received, so the result is always logged.
+    Signal,
+}
+
+impl Reloader {
+    /// Checks and reloads the files until the program ends, and notifies the connections of new limits.
+    pub(crate) async fn run(mut self, mut reload_signal: ReloadSignal, services: Arc<Services>) {
+        let mut expiries = Expiries::report(&self.tls, &services);
+        if let Some(limits) = &self.limits {
+            services.metrics.limits_read();
+            log_if_empty(limits);
+        }
+
+        let has_tls = !self.tls.clients.is_empty() || self.tls.upstream.is_some();
+        let interval = self.interval.filter(|_| has_tls || self.limits.is_some());
+        loop {
+            let recheck = self.limits.as_ref().and_then(LimitsFile::recheck_after);
+            let trigger = tokio::select! {
+                () = reload_signal.next() => ReloadTrigger::Signal,
+                () = tick(interval.into_iter().chain(recheck).min()) => ReloadTrigger::Timer,
+                never = expiries.watch() => never,
+            };
+
+            let TlsFiles { clients, upstream } = self.tls.clone();
+            let mut limits = self.limits.take();
+            let shared = Arc::clone(&services);
+            // The disk may be slow, and this thread also serves clients.
+            let reading = spawn_blocking(move || {
+                let clients = clients.iter().map(|certificates| certificates.reload());
+                let upstream = upstream.iter().map(|certificates| certificates.reload());
+                let reloads: Vec<_> = clients.chain(upstream).collect();
+                let reload = limits
+                    .as_mut()
+                    .map(|file| reload_limits(file, trigger, &shared));
+                (reloads, limits, reload)
+            });
+
+            if let Ok((reloads, limits, reload)) = reading.await {
+                // A signal is always answered, even if there is nothing to reload.
+                if has_tls || limits.is_none() {
+                    Self::log_reloads(&reloads, trigger, &services);
+                }
+
+                if reloads.contains(&Reload::Reloaded) {
+                    expiries = Expiries::report(&self.tls, &services);
+                }
+
+                if let (Some(limits), Some(reload)) = (&limits, reload) {
+                    // The new limits already apply to each next message. But an idle client counts under a new limit of
+                    // connections only once it is woken, and the log line promises all of the limits.
+                    if matches!(reload, LimitsReload::Reloaded { .. }) {
+                        services.lifecycle.notify_connections().wake_in_turn().await;
+                    }
+                    log_limits(limits, reload, trigger, &services);
+                }
+                self.limits = limits;
+            }
+        }
+    }
+
+    /// Logs and counts the results of a check.
+    fn log_reloads(reloads: &[Reload], trigger: ReloadTrigger, services: &Services) {
+        let errors = reloads.iter().filter_map(|reload| match reload {
+            Reload::Failed(error) | Reload::StillFailing(error) => Some(error.to_string()),
+            Reload::Unchanged | Reload::Reloaded => None,
+        });
+        let usable = &services.metrics.families.certificates_usable;
+        usable.set(errors.clone().next().is_none().into());
+        let problems = services.traffic.problems();
+        problems.replace(&ProblemKind::CertificatesNotReloaded, errors);
+
+        for reload in reloads {
+            match reload {
+                Reload::Unchanged => {}
+                Reload::Reloaded => services.metrics.certificates_reloaded.inc(),
+                Reload::Failed(error) => {
+                    services.metrics.certificates_not_reloaded.inc();
+                    warn!(%error, "certificates not reloaded");
+                }
+                Reload::StillFailing(error) if trigger == ReloadTrigger::Signal => {
+                    warn!(%error, "certificates not reloaded");
+                }
+                Reload::StillFailing(_) => {}
+            }
+        }
+
+        if reloads.contains(&Reload::Reloaded) {
+            info!("certificates reloaded");
+        } else if trigger == ReloadTrigger::Signal
+            && reloads.iter().all(|it| *it == Reload::Unchanged)
+        {
+            info!(signal = "SIGHUP", "certificates unchanged");
+        }
+    }
+}
+
+fn reload_limits(
+    file: &mut LimitsFile,
+    trigger: ReloadTrigger,
+    services: &Services,
+) -> LimitsReload {
+    let old = services.settings.current();
+    let reload = match trigger {
+        ReloadTrigger::Timer => file.reload_when_stable(&old, Instant::now()),
+        ReloadTrigger::Signal => file.reload(&old),
+    };
+    if let LimitsReload::Reloaded { .. } = reload {
+        services.apply_reload(&old.policy, &services.settings.current().policy);
+    }
+    reload
+}
+
+/// Logs and counts the result of a check.
+fn log_limits(
+    limits: &LimitsFile,
+    reload: LimitsReload,
+    trigger: ReloadTrigger,
+    services: &Services,
+) {
+    let file = limits.path().display();
+    let list_problems = |problems: &[Problem]| {
+        let errors = problems.iter().map(ToString::to_string);
+        let listed = services.traffic.problems();
+        listed.replace(&ProblemKind::LimitsNotReloaded, errors);
+    };
+
+    match reload {
+        LimitsReload::Unchanged if trigger == ReloadTrigger::Signal => {
+            info!(signal = "SIGHUP", %file, "limits unchanged");
+            Warning::log(limits.warnings());
+        }
+        LimitsReload::Unchanged => {}
+        LimitsReload::Reloaded { added, removed, .. } => {
+            services.limits_reloaded();
+            list_problems(&[]);
+            // In other programs, 0 can mean that nothing is allowed.
+            let exemptions = Vec::from_iter(added.iter().filter(|it| is_exemption(it)).cloned());
+            let hint =
+                (!exemptions.is_empty()).then(|| format!("no limit: {}", listed(&exemptions)));
+
+            let added = listed(&added);
+            let removed = listed(&removed);
+            info!(%file, added, removed, hint, "limits reloaded");
+            Warning::log(limits.warnings());
+            log_if_empty(limits);
+        }
+        LimitsReload::Failed(problems) => {
+            services.metrics.limits_not_reloaded();
+            list_problems(&problems.0);
+            log_problems(&problems);
+        }
+        LimitsReload::StillFailing(problems) if trigger == ReloadTrigger::Signal => {
+            log_problems(&problems);
+        }
+        LimitsReload::StillFailing(_) => {}
+    }
+}
+
+fn log_if_empty(limits: &LimitsFile) {
+    if limits.is_empty() {
+        info!(file = %limits.path().display(), "limits file empty");
+    }
+}
+
+/// Logs each problem in a line of its own, up to a maximum.
+fn log_problems(Problems(problems): &Problems) {
+    for problem in problems.iter().take(MAX_LISTED) {
+        warn!(error = %problem, "limits not reloaded");
+    }
+    let more = problems.len().saturating_sub(MAX_LISTED);
+    if more > 0 {
+        let error = crate::settings::cli::counted(more, "more problem");
+        warn!(error, "limits not reloaded");
+    }
+}
+
+/// Waits for the next check.
+async fn tick(interval: Option<Duration>) {
+    match interval {
+        Some(interval) => sleep(interval).await,
+        None => pending().await,
+    }
+}

@@ -1,0 +1,350 @@
+//! The result of the latest attempt to reach each broker, and the protocols that it serves.
+//!
+//! Configured brokers are known from the start. Original destinations are learned from clients, so
+//! their number is limited, and they are forgotten when they seem to have been replaced.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use prometheus::IntGauge;
+use tokio::sync::Notify;
+use tokio::sync::futures::Notified;
+use tokio::time::Instant;
+
+use super::cuts::Cuts;
+use super::limits::BrokerLimits;
+use crate::services::lock::lock;
+use crate::services::traffic::SizeClass;
+
+/// The state of all brokers, by their address as in the log.
+#[derive(Debug)]
+pub(crate) struct BrokerStates {
+    states: Mutex<BTreeMap<String, BrokerState>>,
+    /// 0 while any broker is unreachable.
+    gauge: IntGauge,
+    /// The brokers and protocols with which a client has been accepted since the start; at most [`MAX_SERVED`].
+    served: Mutex<BTreeSet<(Arc<str>, &'static str)>>,
+    /// The listeners that refuse connections, each with the reason.
+    closed_ports: Mutex<BTreeMap<SocketAddr, String>>,
+    signs_of_outage: Notify,
+    limits: BrokerLimits,
+    cuts: Cuts,
+}
+
+/// The state of one broker.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct BrokerState {
+    /// Whether the latest attempt succeeded; none before the first one.
+    pub(crate) is_up: Option<bool>,
+    /// Whether it has called itself RabbitMQ.
+    pub(crate) is_rabbitmq: bool,
+    /// The latest remote MQTT client without a name or a certificate that it has accepted, and has seen as local.
+    pub(crate) anonymous_peer: Option<IpAddr>,
+    is_configured: bool,
+    was_ever_up: bool,
+    last_client: Option<Instant>,
+    /// When a client last connected to it.
+    last_reached: Option<Instant>,
+    /// When a client last failed in a way that no probe can test; none if the broker has accepted a client since.
+    untestable_failure: Option<Instant>,
+}
+
+impl BrokerStates {
+    pub(crate) fn new(gauge: IntGauge) -> Self {
+        Self {
+            states: Mutex::default(),
+            gauge,
+            served: Mutex::default(),
+            closed_ports: Mutex::default(),
+            signs_of_outage: Notify::new(),
+            limits: BrokerLimits::default(),
+            cuts: Cuts::default(),
+        }
+    }
+
+    /// The brokers' own size limits.
+    pub(crate) fn limits(&self) -> &BrokerLimits {
+        &self.limits
+    }
+
+    pub(crate) fn cuts(&self) -> &Cuts {
+        &self.cuts
+    }
+
+    /// Completes the brokers' limits in these classes: see [`BrokerLimits::shared_with`].
+    pub(crate) fn share_limits(&self, classes: Vec<SizeClass>) -> Vec<SizeClass> {
+        self.limits().shared_with(classes, &self.cuts)
+    }
+
+    /// Records that a broker has accepted a client. Returns a copy of its name that all its clients share.
+    pub(crate) fn accepted(&self, broker: &str, protocol: &'static str) -> Arc<str> {
+        let mut states = lock(&self.states);
+        let state = states.get_mut(broker);
+        if state.is_some_and(|state| state.untestable_failure.take().is_some()) {
+            self.update(&mut states, broker, &Ok::<_, ()>(()));
+        }
+        drop(states);
+        let mut served = lock(&self.served);
+        if let Some((name, _)) = served
+            .iter()
+            .find(|it| (&*it.0, it.1) == (broker, protocol))
+        {
+            return Arc::clone(name);
+        }
+        let name = Arc::from(broker);
+        served.insert((Arc::clone(&name), protocol));
+        if served.len() > MAX_SERVED {
+            served.pop_first();
+        }
+        name
+    }
+
+    pub(crate) fn named_itself_rabbitmq(&self, broker: &str) {
+        if let Some(state) = lock(&self.states).get_mut(broker) {
+            state.is_rabbitmq = true;
+        }
+    }
+
+    /// See [`BrokerState::anonymous_peer`].
+    pub(crate) fn accepted_anonymous(&self, broker: &str, peer: IpAddr) {
+        if let Some(state) = lock(&self.states).get_mut(broker) {
+            state.anonymous_peer = Some(peer);
+        }
+    }
+
+    /// The protocols in which a broker has accepted a client since the start.
+    pub(crate) fn served(&self, broker: &str) -> Vec<&'static str> {
+        let served = lock(&self.served);
+        let protocols = served.iter().filter(|(known, _)| **known == *broker);
+        protocols.map(|&(_, protocol)| protocol).collect()
+    }
+
+    /// Adds a broker that is never forgotten.
+    pub(crate) fn configure(&self, broker: String) {
+        lock(&self.states).entry(broker).or_default().is_configured = true;
+    }
+
+    /// Records the result of a client's attempt.
+    pub(crate) fn dialled<T, E>(&self, broker: &str, result: &Result<T, E>) {
+        let mut states = lock(&self.states);
+        let state = match states.get_mut(broker) {
+            Some(known) => known,
+            None => states.entry(broker.into()).or_default(),
+        };
+        let stays_up = result.is_ok() && state.is_up == Some(true);
+        state.last_client = Some(Instant::now());
+        match result {
+            Ok(_) => state.last_reached = state.last_client,
+            Err(_) => self.report_sign_of_outage(),
+        }
+
+        // With other brokers, a success may also let an abandoned one be forgotten.
+        if !stays_up || states.len() > 1 {
+            self.update(&mut states, broker, result);
+        }
+    }
+
+    /// Records that a client has failed at a step that probes do not take. Only an accepted client ends that failure.
+    pub(crate) fn failed_untestably(&self, broker: &str) {
+        if let Some(state) = lock(&self.states).get_mut(broker) {
+            state.untestable_failure = Some(Instant::now());
+            self.gauge.set(0);
+        }
+    }
+
+    pub(crate) fn was_reached_since(&self, broker: &str, since: Instant) -> bool {
+        let reached = lock(&self.states)
+            .get(broker)
+            .and_then(|it| it.last_reached);
+        reached.is_some_and(|at| at > since)
+    }
+
+    /// Reports that some broker has ended a connection, or failed a client's attempt.
+    #[cold]
+    pub(crate) fn report_sign_of_outage(&self) {
+        self.signs_of_outage.notify_waiters();
+    }
+
+    /// Completes at the first sign after this call, even if it is awaited only later.
+    pub(crate) fn next_sign_of_outage(&self) -> Notified<'_> {
+        self.signs_of_outage.notified()
+    }
+
+    /// Records why a listener refuses connections. Returns whether it was open until now.
+    pub(crate) fn port_closed(&self, listen: SocketAddr, reason: String) -> bool {
+        lock(&self.closed_ports).insert(listen, reason).is_none()
+    }
+
+    /// Returns whether the listener was recorded as closed.
+    pub(crate) fn port_opened(&self, listen: SocketAddr) -> bool {
+        lock(&self.closed_ports).remove(&listen).is_some()
+    }
+
+    pub(crate) fn closed_ports(&self) -> BTreeMap<SocketAddr, String> {
+        lock(&self.closed_ports).clone()
+    }
+
+    /// Records the result of a probe.
+    pub(crate) fn probed<T, E>(&self, broker: &str, result: &Result<T, E>) {
+        self.update(&mut lock(&self.states), broker, result);
+    }
+
+    /// The brokers on which the health of this sizegate depends.
+    ///
+    /// Any client can name an original destination where no broker has ever listened. Such a destination
+    /// counts only while no real broker is known.
+    pub(crate) fn required(&self) -> BTreeMap<String, BrokerState> {
+        let mut states = lock(&self.states).clone();
+        let is_real = |state: &BrokerState| state.is_configured || state.was_ever_up;
+        if states.values().any(is_real) {
+            states.retain(|_, state| is_real(state));
+        }
+        states
+    }
+
+    /// The unreachable brokers that may return. A destination that has never answered counts while clients ask for it.
+    pub(crate) fn expected_back(&self) -> BTreeMap<String, BrokerState> {
+        let mut states = lock(&self.states).clone();
+        states.retain(|_, state| {
+            state.is_up == Some(false) && (state.was_ever_up || !state.is_abandoned())
+        });
+        states
+    }
+
+    /// The brokers that the latest attempt did not reach.
+    pub(crate) fn unreachable(&self) -> Vec<String> {
+        let states = lock(&self.states);
+        let down = states.iter().filter(|(_, it)| it.is_down());
+        down.map(|(broker, _)| broker.clone()).collect()
+    }
+
+    fn update<T, E>(
+        &self,
+        states: &mut BTreeMap<String, BrokerState>,
+        broker: &str,
+        result: &Result<T, E>,
+    ) {
+        if let Some(state) = states.get_mut(broker) {
+            if result.is_err() && state.is_up == Some(true) {
+                self.limits.forget(broker);
+                self.cuts.forget(broker);
+            }
+            state.is_up = Some(result.is_ok());
+            state.was_ever_up |= result.is_ok();
+        }
+
+        if result.is_ok() {
+            states.retain(|_, state| !state.is_abandoned());
+        }
+        let learned = states.iter().filter(|(_, state)| !state.is_configured);
+        if learned.clone().count() > MAX_LEARNED
+            && let Some((least, _)) =
+                learned.min_by_key(|(_, health)| (health.was_ever_up, health.last_client))
+        {
+            states.remove(&least.clone());
+        }
+
+        let are_up = states.values().all(|state| !state.is_down());
+        self.gauge.set(are_up.into());
+    }
+}
+
+impl BrokerState {
+    /// Whether a load balancer should send clients here. Without new clients, an untestable failure would never end.
+    pub(crate) fn is_healthy(&self) -> bool {
+        self.is_up == Some(true)
+            && self
+                .untestable_failure
+                .is_none_or(|at| at.elapsed() >= RETRY_AFTER)
+    }
+
+    /// Whether a successful probe ends its outage.
+    pub(crate) fn awaits_probe(&self) -> bool {
+        self.is_up == Some(false) && self.untestable_failure.is_none()
+    }
+
+    pub(crate) fn is_down(&self) -> bool {
+        self.is_up == Some(false) || self.untestable_failure.is_some()
+    }
+
+    fn is_abandoned(&self) -> bool {
+        !self.is_configured
+            && self.is_down()
+            && self.last_client.is_some_and(|at| at.elapsed() >= ABANDONED)
+    }
+}
+
+/// The time for which an untestable failure fails the health check.
+const RETRY_AFTER: Duration = Duration::from_secs(30);
+/// The maximum number of original destinations.
+const MAX_LEARNED: usize = 64;
+/// Room for all protocols of the original destinations, and for the configured brokers.
+const MAX_SERVED: usize = 4 * MAX_LEARNED;
+/// The time without a client after which an unreachable original destination is forgotten, if another
+/// broker is reachable.
+const ABANDONED: Duration = Duration::from_secs(600);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const UP: &Result<(), ()> = &Ok(());
+    const DOWN: &Result<(), ()> = &Err(());
+
+    fn brokers() -> BrokerStates {
+        BrokerStates::new(IntGauge::new("up", "up").unwrap())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_replaced_original_destination_is_forgotten() {
+        let brokers = brokers();
+        brokers.configure("configured".into());
+        brokers.dialled("configured", DOWN);
+        brokers.dialled("old", UP);
+        tokio::time::advance(ABANDONED).await;
+        brokers.probed("old", DOWN);
+        assert!(brokers.required().keys().eq(["configured", "old"]));
+        brokers.dialled("new", UP);
+        assert!(brokers.required().keys().eq(["configured", "new"]));
+        assert_eq!(brokers.gauge.get(), 0);
+        brokers.probed("configured", UP);
+        assert_eq!(brokers.gauge.get(), 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_an_accepted_client_ends_a_failure_that_probes_cannot_test() {
+        let brokers = brokers();
+        let state = || (brokers.gauge.get(), brokers.required()["b"].is_healthy());
+        brokers.dialled("b", DOWN);
+        brokers.failed_untestably("b");
+        brokers.probed("b", UP);
+        // With TLS 1.3, the broker rejects a certificate after the attempt has succeeded.
+        brokers.dialled("b", UP);
+        assert_eq!(state(), (0, false));
+        tokio::time::advance(RETRY_AFTER).await;
+        assert_eq!(state(), (0, true));
+        brokers.failed_untestably("b");
+        brokers.accepted("b", "mqtt");
+        assert_eq!(state(), (1, true));
+    }
+
+    #[test]
+    fn the_brokers_that_have_served_a_client_are_limited() {
+        let brokers = brokers();
+        (0..2 * MAX_SERVED).for_each(|it| _ = brokers.accepted(&it.to_string(), "mqtt"));
+        assert_eq!(lock(&brokers.served).len(), MAX_SERVED);
+    }
+
+    #[test]
+    fn destinations_without_a_broker_are_limited_and_displace_no_broker() {
+        let brokers = brokers();
+        brokers.dialled("first", DOWN);
+        assert!(brokers.required().keys().eq(["first"]));
+        brokers.dialled("real", UP);
+        (0..2 * MAX_LEARNED).for_each(|it| brokers.dialled(&it.to_string(), DOWN));
+        assert_eq!(lock(&brokers.states).len(), MAX_LEARNED);
+        assert!(brokers.required().keys().eq(["real"]));
+    }
+}

@@ -1,0 +1,49 @@
+//! Log lines on standard error, and metrics for Prometheus.
+//!
+//! `families.rs` declares the metrics. `refusals.rs`, `incident.rs` and `report.rs` contain the log lines about
+//! connections, and `debug.rs` the lines that follow one of them.
+
+mod blocked;
+mod ceiling;
+mod debug;
+mod families;
+mod incident;
+mod journal;
+mod labels;
+mod log;
+mod metrics;
+mod notices;
+mod panics;
+mod process;
+mod protocol;
+mod queue;
+mod quotas;
+mod refusals;
+mod report;
+mod rules;
+mod selector;
+mod shortage;
+mod sizes;
+mod text;
+
+pub use self::log::{LogFormat, LogSettings, start};
+pub(crate) use debug::{MessageLine, Milestone};
+pub(crate) use incident::Incident;
+pub(crate) use log::{begin_log_second, finish_log};
+pub use metrics::UPSTREAM_REASONS;
+pub(crate) use metrics::{MetricRegistry, OTHER, UNKNOWN};
+pub(crate) use notices::{NamedAddresses, NoticeState, report_notice};
+pub(crate) use panics::contain_turn;
+pub use panics::{Panic, contain, current_panic};
+pub use protocol::{ActiveConnection, ProtocolMetrics};
+pub(crate) use queue::STDERR;
+pub(crate) use quotas::{QuotaEvent, Restraint};
+pub(crate) use refusals::{DroppedMessages, RefusalEvent, RefusalRemarks};
+pub use refusals::{Flush, RefusalLog};
+pub(crate) use report::closed_with_loss;
+pub use report::{ConnectionSummary, panicked};
+pub(crate) use selector::{selector_for, verified_selector_for};
+pub(crate) use shortage::MemoryLimit;
+
+#[cfg(test)]
+mod tests;

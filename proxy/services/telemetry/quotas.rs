@@ -1,0 +1,227 @@
+//! The log lines and counters for delayed, held and denied clients.
+
+use std::sync::atomic::AtomicUsize;
+use std::sync::{Arc, Weak};
+
+use gate::policy::{Identity, Mode, QuotaKind};
+
+use super::MetricRegistry;
+use super::report::connection_line;
+use crate::services::names::{ConnectionFields, bounded, without_signatures};
+use crate::services::quotas::{Debtor, OpenDebt};
+use crate::services::traffic::{ProblemKind, ProblemReport, Traffic};
+
+/// What a rate, a connection limit or `--deny` has done to a client, or would have in a dry run.
+#[derive(Debug)]
+pub(crate) struct QuotaEvent {
+    pub(crate) restraint: Restraint,
+    pub(crate) rule: Arc<str>,
+    pub(crate) mode: Mode,
+    /// Whether it gets a log line as well as a count.
+    pub(crate) is_logged: bool,
+    /// The debt, if that is the cause.
+    pub(crate) debt: Option<OpenDebt>,
+    /// The client's bytes that wait for a rate, for as long as it is connected.
+    pub(crate) backlog: Option<Weak<AtomicUsize>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Restraint {
+    /// A message waits.
+    Delayed,
+    /// The client's login waits for a place, or for a debt.
+    Held,
+    /// It has waited too long.
+    HoldExpired,
+    /// The read-ahead is full. A dry run names a rate whose burst would hold the backlog.
+    Overflow(Option<String>),
+    /// The connection ended while messages waited. This many received bytes did not reach the broker; none if the
+    /// client may have lost more.
+    Ended(Option<u64>),
+    /// All clients under a default have the address of this one, and so share one allowance.
+    OneAddress,
+    /// `--deny` holds its login, or ends its connection.
+    Denied,
+}
+
+impl Restraint {
+    /// The values of the label `event` that a quota of this kind can cause.
+    pub(super) fn events_of(kind: QuotaKind) -> impl Iterator<Item = &'static str> {
+        let restraints: &'static [Self] = match kind {
+            QuotaKind::Connections => &[Self::Held, Self::HoldExpired],
+            QuotaKind::Messages | QuotaKind::Bytes => {
+                &[Self::Delayed, Self::Overflow(None), Self::Ended(None)]
+            }
+        };
+        Self::events(restraints)
+    }
+
+    /// The values of that label for a rule of `--deny`.
+    pub(super) fn events_of_denial() -> impl Iterator<Item = &'static str> {
+        Self::events(&[Self::Denied])
+    }
+
+    /// The kinds of the problems about a client under a rule. A cause comes before its consequences.
+    pub(crate) fn problem_kinds() -> impl Iterator<Item = &'static str> {
+        let enforced = [
+            Self::Denied,
+            Self::Delayed,
+            Self::Overflow(None),
+            Self::Ended(None),
+            Self::Held,
+            Self::HoldExpired,
+        ];
+        let foreseen = [
+            Self::Denied,
+            Self::Delayed,
+            Self::Overflow(None),
+            Self::Held,
+        ];
+
+        let enforced = enforced.into_iter().map(|it| it.words(Mode::Enforce));
+        let foreseen = foreseen.into_iter().map(|it| it.words(Mode::DryRun));
+        enforced.chain(foreseen).flatten().map(|(_, kind)| kind)
+    }
+
+    fn events(restraints: &'static [Self]) -> impl Iterator<Item = &'static str> {
+        let words =
+            |restraint: &Self| [Mode::Enforce, Mode::DryRun].map(|mode| restraint.words(mode));
+        restraints
+            .iter()
+            .flat_map(words)
+            .flatten()
+            .map(|(event, _)| event)
+    }
+
+    /// The label `event` and the log message; none if it is not counted.
+    fn words(&self, mode: Mode) -> Option<(&'static str, &'static str)> {
+        Some(match (self, mode) {
+            (Self::Delayed, Mode::Enforce) => ("delayed", "client delayed"),
+            (Self::Delayed, Mode::DryRun) => ("would-delay", "client would be delayed"),
+            (Self::Held, Mode::Enforce) => ("held", "client held"),
+            (Self::Held, Mode::DryRun) => ("would-hold", "client would be held"),
+            (Self::Overflow(_), Mode::Enforce) => ("full", "read-ahead full"),
+            (Self::Overflow(_), Mode::DryRun) => ("would-fill", "read-ahead would be full"),
+            (Self::HoldExpired, _) => ("closed", "held client closed"),
+            (Self::Ended(_), _) => ("ended-delayed", "connection ended while delayed"),
+            (Self::Denied, Mode::Enforce) => ("denied", ProblemKind::Denied.name()),
+            (Self::Denied, Mode::DryRun) => ("would-deny", ProblemKind::WouldBeDenied.name()),
+            (Self::OneAddress, _) => return None,
+        })
+    }
+}
+
+impl QuotaEvent {
+    /// An event that gets a log line.
+    pub(crate) fn new(restraint: Restraint, rule: Arc<str>, mode: Mode) -> Self {
+        Self {
+            restraint,
+            rule,
+            mode,
+            is_logged: true,
+            debt: None,
+            backlog: None,
+        }
+    }
+
+    /// Counts and logs the event, and lists it in `sizegate top`.
+    #[cold]
+    pub(crate) fn report(
+        &self,
+        metrics: &MetricRegistry,
+        traffic: &Traffic,
+        fields: &ConnectionFields<'_>,
+    ) {
+        let Some((event, message)) = self.restraint.words(self.mode) else {
+            return self.report_one_address(traffic, fields);
+        };
+
+        let rule = &*self.rule;
+        let throttled = &metrics.families.throttled;
+        throttled
+            .with_label_values(&[event, &without_signatures(rule)])
+            .inc();
+        if self.restraint == Restraint::Denied {
+            return self.report_denial(traffic, fields);
+        }
+        if !self.is_logged {
+            return;
+        }
+
+        let (lost_bytes, lost, burst) = match &self.restraint {
+            Restraint::Ended(bytes) => (*bytes, bytes.is_none().then_some("unknown"), None),
+            Restraint::Overflow(burst) => (None, None, burst.as_deref()),
+            _ => (None, None, None),
+        };
+        let hint = self.debt.map(|debt| debt_hint(debt.debtor));
+
+        let kind = ProblemKind::Quota(message);
+        let mut problem = ProblemReport::of_rule(&kind, fields, rule);
+        problem.hint = hint.map(str::to_owned);
+        // Released reports have the proposed burst in the text too.
+        if let Some(burst) = burst {
+            let advice = format!("{burst} would hold the backlog");
+            problem.text = bounded(&format!("{rule}; {advice}")).into_owned();
+            problem.hint = Some(advice);
+        }
+        let backlog = self.backlog.as_ref();
+        let backlog = backlog.filter(|_| self.restraint == Restraint::Delayed);
+        traffic.problems().add_restraint(kind, &problem, backlog);
+
+        let debt_seconds = self.debt.map(|debt| debt.left.as_secs_f64().ceil() as u64);
+        connection_line!(
+            warn,
+            fields,
+            rule,
+            lost_bytes,
+            lost,
+            burst,
+            debt_seconds,
+            hint,
+            "{message}"
+        );
+    }
+
+    /// All clients of one rule are one problem, and get one line a minute.
+    fn report_denial(&self, traffic: &Traffic, fields: &ConnectionFields<'_>) {
+        let kind = match self.mode {
+            Mode::Enforce => ProblemKind::Denied,
+            Mode::DryRun => ProblemKind::WouldBeDenied,
+        };
+        let rule = &*self.rule;
+        if let Some(connections) = traffic.problems().add_denied(&kind, fields, rule) {
+            connection_line!(warn, fields, rule, connections, "{kind}");
+        }
+    }
+
+    /// This concerns the configuration, so it names no client, and has no count.
+    fn report_one_address(&self, traffic: &Traffic, fields: &ConnectionFields<'_>) {
+        let (kind, rule) = (ProblemKind::OneAddress, &*self.rule);
+        let hint = "so far, all clients under this default share one allowance; behind a proxy, add \
+                    --proxy-protocol-from or --forwarded-for-from, or write a rule for user:* or client:*";
+        let nameless = ConnectionFields {
+            identity: Identity::default(),
+            group: None,
+            ..*fields
+        };
+        let problem = ProblemReport {
+            text: bounded(&format!("{rule}: {hint}")).into_owned(),
+            hint: Some(hint.to_owned()),
+            ..ProblemReport::of_rule(&kind, &nameless, rule)
+        };
+        let problems = traffic.problems();
+        problems.add_restraint(kind.clone(), &problem, None);
+        connection_line!(warn, fields, rule, hint, "{kind}");
+    }
+}
+
+fn debt_hint(debtor: Debtor) -> &'static str {
+    match debtor {
+        Debtor::Client => {
+            "this client is in debt, because its backlog has passed without the rate's delay"
+        }
+        Debtor::Address => {
+            "this IP address is in debt, because the backlogs of several client ids have passed without the rate's delay"
+        }
+    }
+}

@@ -1,0 +1,328 @@
+//! The log lines of refused messages, for all connections together.
+//!
+//! The first refusal for a client and an address is logged at once. Further ones within a minute are
+//! counted and logged in one line, with their number and the largest size. The same applies to
+//! pre-settled messages that the broker did not accept. A client that reconnects counts as the same
+//! client.
+//!
+//! Messages that are dropped on a closed channel or link come in bursts, and their number is the news. So their second
+//! line follows after a second, and the pause then doubles up to that minute.
+//!
+//! The table has a maximum size. A client with many addresses shares one entry for the further ones.
+//! When the table is full, each refusal is logged on its own, within the rate limit for all lines.
+
+use std::borrow::Cow;
+use std::collections::HashMap;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use gate::policy::Action;
+use gate::{Direction, NotAccepted, Refusal, VerdictKind};
+use tokio::time::Instant;
+use tracing::warn;
+
+use crate::services::lock::lock;
+use crate::services::names::{ClientKey, ConnectionFields, bounded, names};
+
+/// The refusals of the last minute, by client and address.
+#[derive(Debug, Default)]
+pub struct RefusalLog(Mutex<RefusalTable>);
+
+#[derive(Debug, Default)]
+struct RefusalTable {
+    clients: HashMap<ClientKey, HashMap<RefusalKey, RepeatedRefusals>>,
+    /// The number of entries for all clients; at most [`MOST_ENTRIES`].
+    entries: usize,
+}
+
+/// Refusals with the same key are counted together.
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct RefusalKey {
+    /// None for messages without an address, and for the shared entry of a client with many addresses.
+    address: Option<String>,
+    /// The rule of a refused message, and what sizegate did with it.
+    refusal: Option<(Arc<str>, VerdictKind, Action)>,
+    /// The outcome of a pre-settled message.
+    outcome: Option<&'static str>,
+    direction: Direction,
+}
+
+/// The refusals since the last line.
+#[derive(Debug)]
+struct RepeatedRefusals {
+    /// When the last line was written.
+    since: Instant,
+    /// The time from then until the next line; at most [`INTERVAL`].
+    pause: Duration,
+    /// The next line, if there were further refusals.
+    next: Option<RefusalLine>,
+}
+
+/// A log line for one or more messages.
+#[derive(Debug)]
+struct RefusalLine {
+    connection: u64,
+    peer: SocketAddr,
+    protocol: Option<&'static str>,
+    /// Virtual host, user, group, client id, and an unconfirmed name.
+    names: [Option<String>; 5],
+    address: Option<String>,
+    messages: u64,
+    event: RefusalEvent,
+}
+
+/// What happened to the messages. For several refusals, this is the one with the largest size.
+#[derive(Debug)]
+pub(crate) enum RefusalEvent {
+    Refused(Refusal, RefusalRemarks),
+    NotAccepted(NotAccepted),
+    Dropped(DroppedMessages),
+}
+
+/// Messages that have arrived on a channel or link that sizegate had closed.
+#[derive(Debug)]
+pub(crate) struct DroppedMessages {
+    pub(crate) direction: Direction,
+    pub(crate) address: Option<String>,
+    pub(crate) messages: u64,
+}
+
+/// What a gate knows about a refusal, beyond its [`Refusal`].
+#[derive(Debug, Default)]
+pub(crate) struct RefusalRemarks {
+    /// Whether the message may be larger than its reported size.
+    pub(crate) is_lower_bound: bool,
+    /// The product and the version that the client has announced.
+    pub(crate) library: Option<String>,
+    /// The advice from the gate's `Hints`: a remedy, a warning that the sender may miss the refusal, or both.
+    pub(crate) hint: Option<String>,
+}
+
+impl RefusalLog {
+    /// Logs the counted refusals that `due` selects.
+    pub fn flush(&self, now: Instant, due: Flush) {
+        let lines = lock(&self.0).take(now, due);
+        lines.iter().for_each(RefusalLine::write);
+    }
+
+    /// Logs messages, or counts them for a later line. Returns whether it has logged them.
+    pub(crate) fn add(
+        &self,
+        now: Instant,
+        fields: &ConnectionFields<'_>,
+        event: RefusalEvent,
+    ) -> bool {
+        let line = RefusalLine::new(fields, event);
+        let at_once = lock(&self.0).count_or_log(now, ClientKey::new(fields), line);
+        // The lock has been released, because standard error may be slow.
+        if let Some(line) = &at_once {
+            line.write();
+        }
+        at_once.is_some() && tracing::enabled!(tracing::Level::WARN)
+    }
+
+    /// The number of entries in the table.
+    #[cfg(test)]
+    pub(super) fn entries(&self) -> usize {
+        lock(&self.0).entries
+    }
+}
+
+/// Selects the counted refusals to log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Flush {
+    /// Those whose last line is old enough, which usually means a minute.
+    Due,
+    /// All counted refusals.
+    All,
+}
+
+impl RefusalTable {
+    /// Counts a line, or returns it to be written at once.
+    fn count_or_log(
+        &mut self,
+        now: Instant,
+        client: ClientKey,
+        mut line: RefusalLine,
+    ) -> Option<RefusalLine> {
+        let is_full = self.entries >= MOST_ENTRIES;
+        if is_full && !self.clients.contains_key(&client) {
+            return Some(line);
+        }
+
+        let addresses = self.clients.entry(client).or_default();
+        let mut key = line.key();
+        if addresses.len() >= MOST_ADDRESSES && !addresses.contains_key(&key) {
+            key.address = None;
+        }
+        if let Some(repeats) = addresses.get_mut(&key) {
+            line.address.clone_from(&key.address);
+            repeats.add(line);
+            return None;
+        }
+
+        if !is_full {
+            let repeats = RepeatedRefusals {
+                since: now,
+                pause: line.first_pause(),
+                next: None,
+            };
+            addresses.insert(key, repeats);
+            self.entries += 1;
+        }
+        Some(line)
+    }
+
+    /// Removes and returns the lines that are due, and removes entries without new refusals.
+    fn take(&mut self, now: Instant, due: Flush) -> Vec<RefusalLine> {
+        let mut lines = Vec::new();
+        self.clients.retain(|_, addresses| {
+            addresses.retain(|_, repeats| {
+                // An entry without repeats stays for the whole interval, so that a slow sender's pause grows too.
+                let pause = repeats.next.as_ref().map_or(INTERVAL, |_| repeats.pause);
+                if due == Flush::Due && now.saturating_duration_since(repeats.since) < pause {
+                    return true;
+                }
+                let line = repeats.next.take();
+                let has_repeated = line.is_some();
+                lines.extend(line);
+                repeats.since = now;
+                repeats.pause = INTERVAL.min(2 * repeats.pause);
+                has_repeated
+            });
+            !addresses.is_empty()
+        });
+        self.entries = self.clients.values().map(HashMap::len).sum();
+        lines
+    }
+}
+
+impl RepeatedRefusals {
+    fn add(&mut self, later: RefusalLine) {
+        let Some(line) = &mut self.next else {
+            self.next = Some(later);
+            return;
+        };
+        let messages = line.messages.saturating_add(later.messages);
+        if later.size() >= line.size() {
+            *line = later;
+        }
+        line.messages = messages;
+    }
+}
+
+impl RefusalLine {
+    fn new(fields: &ConnectionFields<'_>, mut event: RefusalEvent) -> Self {
+        let (address, messages) = match &mut event {
+            RefusalEvent::Refused(refusal, _) => (refusal.address.take(), 1),
+            RefusalEvent::NotAccepted(several) => (several.address.take(), several.messages),
+            RefusalEvent::Dropped(several) => (several.address.take(), several.messages),
+        };
+        Self {
+            connection: fields.connection,
+            peer: fields.peer,
+            protocol: fields.protocol,
+            names: names(fields).map(|name| name.map(Cow::into_owned)),
+            address: address.map(|address| bounded(&address).into_owned()),
+            messages,
+            event,
+        }
+    }
+
+    fn key(&self) -> RefusalKey {
+        let (refusal, outcome) = self.parts();
+        RefusalKey {
+            address: self.address.clone(),
+            refusal: refusal.map(|it| (Arc::clone(&it.rule), it.verdict, it.action)),
+            outcome,
+            direction: self.direction(),
+        }
+    }
+
+    fn direction(&self) -> Direction {
+        match &self.event {
+            RefusalEvent::Refused(refusal, _) => refusal.direction,
+            RefusalEvent::NotAccepted(_) => Direction::ToBroker,
+            RefusalEvent::Dropped(dropped) => dropped.direction,
+        }
+    }
+
+    /// The time between this line and the next one of its kind.
+    fn first_pause(&self) -> Duration {
+        match &self.event {
+            RefusalEvent::Dropped(_)
+            | RefusalEvent::NotAccepted(NotAccepted {
+                outcome: "dropped", ..
+            }) => FIRST_PAUSE_OF_DROPS,
+            RefusalEvent::Refused(..) | RefusalEvent::NotAccepted(_) => INTERVAL,
+        }
+    }
+
+    fn size(&self) -> u64 {
+        self.parts().0.map_or(0, |it| it.size)
+    }
+
+    /// The refusal, or else the broker's outcome.
+    fn parts(&self) -> (Option<&Refusal>, Option<&'static str>) {
+        match &self.event {
+            RefusalEvent::Refused(it, _) => (Some(it), None),
+            RefusalEvent::NotAccepted(messages) => (None, Some(messages.outcome)),
+            RefusalEvent::Dropped(_) => (None, None),
+        }
+    }
+
+    fn write(&self) {
+        let [vhost, user, group, client, claimed_name] =
+            self.names.each_ref().map(Option::as_deref);
+        let (refusal, outcome) = self.parts();
+        let remarks = match &self.event {
+            RefusalEvent::Refused(_, remarks) => remarks,
+            RefusalEvent::NotAccepted(_) => &RefusalRemarks::default(),
+            RefusalEvent::Dropped(_) => &RefusalRemarks {
+                hint: Some(DROPPED_HINT.to_owned()),
+                ..RefusalRemarks::default()
+            },
+        };
+        let message = match refusal.map(|it| it.verdict) {
+            Some(VerdictKind::WouldDeny) => "message would be refused",
+            Some(VerdictKind::Denied | VerdictKind::Allowed) => "message refused",
+            None if outcome.is_some() => "pre-settled messages not accepted",
+            None => "messages dropped after detach",
+        };
+
+        warn!(
+            connection = self.connection,
+            peer = %self.peer,
+            protocol = self.protocol,
+            vhost,
+            user,
+            group,
+            client,
+            claimed_name,
+            library = remarks.library.as_deref(),
+            address = self.address.as_deref(),
+            direction = self.direction().as_str(),
+            messages = self.messages,
+            size = refusal.map(|it| it.size),
+            size_is_lower_bound = remarks.is_lower_bound.then_some(true),
+            limit = refusal.map(|it| it.limit),
+            rule = refusal.map(|it| &*it.rule),
+            action = refusal.map(|it| it.action.as_str()),
+            verdict = refusal.map(|it| it.verdict.as_str()),
+            outcome,
+            hint = remarks.hint.as_deref(),
+            "{message}"
+        );
+    }
+}
+
+const DROPPED_HINT: &str = "sizegate has closed this channel or link after a refusal; \
+    if this repeats, the client has not noticed that, so restart it";
+const FIRST_PAUSE_OF_DROPS: Duration = Duration::from_secs(1);
+/// The time over which the refusals for one client and address are counted.
+pub(super) const INTERVAL: Duration = Duration::from_secs(60);
+/// The maximum number of addresses with an entry of their own, for each client.
+pub(super) const MOST_ADDRESSES: usize = 64;
+/// The maximum number of entries for all clients. With the longest names and addresses they take 8 MiB.
+pub(super) const MOST_ENTRIES: usize = 2048;

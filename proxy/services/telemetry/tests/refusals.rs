@@ -1,0 +1,216 @@
+use std::time::Duration;
+
+use gate::policy::Identity;
+use gate::{Direction, Refusal, VerdictKind};
+use tokio::time::Instant;
+use tracing::Level;
+
+use super::lines::{fields, not_accepted, refusal, written};
+use crate::services::names::ConnectionFields;
+use crate::services::telemetry::refusals::{INTERVAL, MOST_ADDRESSES, MOST_ENTRIES};
+use crate::services::telemetry::{DroppedMessages, Flush, LogFormat, RefusalLog};
+
+/// The log lines of `events`.
+fn lines(events: impl FnOnce()) -> Vec<String> {
+    let text = written(LogFormat::Text, Level::INFO, events);
+    text.lines().map(str::to_owned).collect()
+}
+
+/// The sum of a field over all lines.
+fn sum(lines: &[String], field: &str) -> u64 {
+    let of_line = |line: &String| {
+        let words = line.split_whitespace();
+        words
+            .filter_map(|word| word.strip_prefix(field)?.strip_prefix('='))
+            .map(|value| value.parse::<u64>().expect("a number"))
+            .sum::<u64>()
+    };
+    lines.iter().map(of_line).sum()
+}
+
+fn of_size(size: u64) -> Refusal {
+    Refusal {
+        size,
+        ..refusal("busy")
+    }
+}
+
+#[test]
+fn a_busy_client_hides_no_refusal_at_another_address() {
+    let (log, now) = (RefusalLog::default(), Instant::now());
+    let written = lines(|| {
+        for _ in 0..200 {
+            log.refused(now, &fields("c"), refusal("busy"));
+        }
+        log.refused(now, &fields("c"), refusal("alarm/fire"));
+        log.refused(now, &fields("other"), refusal("busy"));
+    });
+    assert_eq!(written.len(), 3, "{written:?}");
+    assert!(written[1].contains("address=\"alarm/fire\""), "{written:?}");
+    assert!(written[2].contains("client=\"other\""), "{written:?}");
+}
+
+#[test]
+fn the_first_refusal_after_a_dry_run_is_logged_at_once() {
+    let (log, now) = (RefusalLog::default(), Instant::now());
+    for verdict in [VerdictKind::WouldDeny, VerdictKind::Denied] {
+        let refusal = || Refusal {
+            verdict,
+            ..refusal("busy")
+        };
+        assert_eq!(lines(|| log.refused(now, &fields("c"), refusal())).len(), 1);
+        assert!(lines(|| log.refused(now, &fields("c"), refusal())).is_empty());
+    }
+    let written = lines(|| log.flush(now, Flush::All));
+    assert_eq!(written.len(), 2, "{written:?}");
+}
+
+#[test]
+fn refusals_within_a_minute_share_one_line() {
+    let (log, now) = (RefusalLog::default(), Instant::now());
+    let refuse = |after, size| log.refused(now + after, &fields("c"), of_size(size));
+    let flush = |after| lines(|| log.flush(now + after, Flush::Due));
+
+    assert_eq!(lines(|| refuse(Duration::ZERO, 5000)).len(), 1);
+    let soon = Duration::from_secs(1);
+    let repeats = lines(|| {
+        [2000, 4000, 3000]
+            .iter()
+            .for_each(|&size| refuse(soon, size))
+    });
+    assert!(repeats.is_empty(), "{repeats:?}");
+    assert!(flush(INTERVAL - soon).is_empty());
+    let written = flush(INTERVAL);
+    assert_eq!(written.len(), 1, "{written:?}");
+    assert!(written[0].contains(" messages=3 size=4000 "), "{written:?}");
+
+    // Another minute from that line on.
+    assert!(lines(|| refuse(INTERVAL + soon, 2000)).is_empty());
+    assert!(flush(INTERVAL * 2 - soon).is_empty());
+    assert_eq!(sum(&flush(INTERVAL * 2), "messages"), 1);
+
+    // After a minute without refusals, the next one is logged at once.
+    assert!(flush(INTERVAL * 3).is_empty());
+    assert_eq!(lines(|| refuse(INTERVAL * 3, 2000)).len(), 1);
+}
+
+#[test]
+fn counted_refusals_are_logged_at_shutdown() {
+    let (log, now) = (RefusalLog::default(), Instant::now());
+    let written = lines(|| {
+        for _ in 0..3 {
+            log.refused(now, &fields("c"), refusal("t"));
+            log.not_accepted(now, &fields("c"), not_accepted(25));
+        }
+        log.flush(now, Flush::All);
+    });
+    assert_eq!(written.len(), 4, "{written:?}");
+    assert_eq!(sum(&written, "messages"), 3 + 75);
+}
+
+#[test]
+fn a_client_that_reconnects_is_the_same_client() {
+    let (log, now) = (RefusalLog::default(), Instant::now());
+    let nameless = |peer: &str| ConnectionFields {
+        peer: peer.parse().expect("an address"),
+        identity: Identity::default(),
+        ..fields("")
+    };
+    let again = ConnectionFields {
+        connection: 8,
+        peer: "10.0.0.10:4712".parse().expect("an address"),
+        ..fields("c")
+    };
+    let written = lines(|| {
+        for fields in [fields("c"), again] {
+            log.refused(now, &fields, refusal("t"));
+        }
+        // Clients without a name are identified by their IP address, without the port.
+        for peer in ["10.0.0.9:1", "10.0.0.9:2", "10.0.0.10:1"] {
+            log.refused(now, &nameless(peer), refusal("t"));
+        }
+    });
+    assert_eq!(written.len(), 3, "{written:?}");
+}
+
+#[test]
+fn many_addresses_do_not_cause_many_lines() {
+    let (log, now) = (RefusalLog::default(), Instant::now());
+    let refuse = |client: &str, messages: usize| {
+        for number in 0..messages {
+            log.refused(now, &fields(client), refusal(&format!("t{number}")));
+        }
+    };
+    let at_once = lines(|| refuse("c", 10_000));
+    assert_eq!(at_once.len(), MOST_ADDRESSES + 1);
+    assert_eq!(lines(|| refuse("other", 1)).len(), 1);
+    let later = lines(|| log.flush(now, Flush::All));
+    assert_eq!(later.len(), 1, "{later:?}");
+    assert!(!later[0].contains("address="), "{later:?}");
+    assert_eq!(sum(&at_once, "messages") + sum(&later, "messages"), 10_000);
+}
+
+#[test]
+fn no_refusal_is_lost_when_the_table_is_full() {
+    let (log, now) = (RefusalLog::default(), Instant::now());
+    // More lines than the rate limit allows. The dropped ones are counted.
+    let clients = MOST_ENTRIES + 100;
+    for client in 0..clients {
+        log.refused(now, &fields(&client.to_string()), refusal("t"));
+    }
+    assert_eq!(log.entries(), MOST_ENTRIES);
+    let written = lines(|| {
+        log.refused(now, &fields("0"), refusal("t"));
+        log.refused(now, &fields("one more"), refusal("t"));
+        log.refused(now, &fields("one more"), refusal("t"));
+        log.flush(now, Flush::All);
+    });
+    assert_eq!(sum(&written, "messages"), 3, "{written:?}");
+    log.flush(now + INTERVAL, Flush::Due);
+    assert_eq!(log.entries(), 0);
+}
+
+#[test]
+fn only_a_lower_bound_is_marked_as_one() {
+    let (log, now) = (RefusalLog::default(), Instant::now());
+    let written = lines(|| {
+        let remarks = crate::services::telemetry::RefusalRemarks {
+            is_lower_bound: true,
+            ..Default::default()
+        };
+        log.add(
+            now,
+            &fields("a"),
+            crate::services::telemetry::RefusalEvent::Refused(of_size(7), remarks),
+        );
+        log.refused(now, &fields("b"), of_size(7));
+    });
+    assert!(written[0].contains("size=7 size_is_lower_bound=true"));
+    assert!(!written[1].contains("size_is_lower_bound"));
+}
+
+#[test]
+fn the_pause_between_lines_about_dropped_messages_doubles_up_to_a_minute() {
+    let (log, start) = (RefusalLog::default(), Instant::now());
+    let has_line = |second: &u64| {
+        let now = start + Duration::from_secs(*second);
+        let one = DroppedMessages {
+            direction: Direction::ToBroker,
+            address: None,
+            messages: 1,
+        };
+        let written = lines(|| {
+            log.add(
+                now,
+                &fields("a"),
+                crate::services::telemetry::RefusalEvent::Dropped(one),
+            );
+            log.flush(now, Flush::Due);
+        });
+        !written.is_empty()
+    };
+    assert_eq!(
+        Vec::from_iter((0..200).filter(has_line)),
+        [0, 1, 3, 7, 15, 31, 63, 123, 183]
+    );
+}

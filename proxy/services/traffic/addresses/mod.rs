@@ -1,0 +1,341 @@
+//! The estimated messages and bytes that clients have sent to each address in the last hour.
+//!
+//! The [`lottery`] draws the messages. Each is added to the counter of its address, without a lock or an allocation. Only
+//! an address without a counter is noted, after the turn. Its hash chooses a bucket of [`BUCKET_ROWS`], in which it
+//! replaces the [`lightest`] row and inherits that one's weight, as a client does in [`clients`](super::clients). So a
+//! busy address keeps its row among any number of rare ones.
+
+mod lottery;
+#[cfg(test)]
+mod tests;
+
+use std::hash::{BuildHasher, RandomState};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
+
+use gate::internal::JudgedMessage;
+
+use self::lottery::{Lottery, SiteVolume};
+use super::history::{History, Period};
+use super::note::SampledMessage;
+use super::weight::{Weight, lightest};
+use super::{Load, Note, lock};
+use crate::services::names::{ConnectionFields, LONGEST};
+
+#[derive(Debug)]
+pub(super) struct AddressLoads {
+    /// [`MAX_ADDRESSES`] of them, bucket after bucket.
+    counters: Box<[Counter]>,
+    /// One for each counter.
+    rows: Mutex<Vec<Option<Box<Row>>>>,
+    site: SiteVolume,
+    /// Random, so that a client cannot choose the counter of another address.
+    key: u64,
+}
+
+#[derive(Debug, Default)]
+struct Counter {
+    /// The hash of the vhost and the address; 0 while the counter is free.
+    owner: AtomicU64,
+    load: SharedLoad,
+    largest: AtomicU64,
+}
+
+#[derive(Debug)]
+struct Row {
+    /// Its first drawn message.
+    note: Arc<Note>,
+    before: History<Load>,
+    /// What it has inherited in this period.
+    handicap: Weight,
+}
+
+/// The state of one connection.
+#[derive(Debug, Default)]
+pub(super) struct AddressSampler {
+    pub(super) lottery: Lottery,
+    /// A hash of its vhost; 0 without one.
+    vhost: u64,
+    /// The drawn messages of this turn whose addresses have no counter. At most [`MAX_ADDRESSES`].
+    newcomers: Vec<Newcomer>,
+}
+
+#[derive(Debug)]
+struct Newcomer {
+    /// The hash of its address.
+    address: u64,
+    sample: SampledMessage,
+    load: Load,
+}
+
+/// The estimate for an address in one vhost.
+#[derive(Debug)]
+pub(crate) struct AddressLoad {
+    /// It has the names.
+    pub(crate) note: Arc<Note>,
+    pub(crate) load: Load,
+    /// The size of its largest drawn message.
+    pub(crate) largest: u64,
+}
+
+impl Default for AddressLoads {
+    fn default() -> Self {
+        Self {
+            counters: (0..MAX_ADDRESSES).map(|_| Counter::default()).collect(),
+            rows: Mutex::new((0..MAX_ADDRESSES).map(|_| None).collect()),
+            site: SiteVolume::default(),
+            key: RandomState::new().hash_one(0),
+        }
+    }
+}
+
+impl AddressLoads {
+    pub(super) fn log_in(&self, connection: &mut AddressSampler, vhost: Option<&str>) {
+        connection.vhost = vhost.map_or(0, |name| fold(self.hash(name.as_bytes())));
+    }
+
+    #[inline]
+    pub(super) fn begin_turn(&self, connection: &mut AddressSampler, second: u32) {
+        connection.lottery.begin_turn(second, &self.site);
+    }
+
+    /// Counts a sent message that the gate shows, if it is drawn.
+    pub(super) fn observe(&self, connection: &mut AddressSampler, message: &JudgedMessage<'_>) {
+        let Some(load) = connection.lottery.pick(message, &self.site) else {
+            return;
+        };
+        // A note has no more of an address.
+        let address = self.hash(message.address.get(..LONGEST).unwrap_or(message.address));
+        if let Some(counter) = self.counter(connection.owner(address)) {
+            return counter.add(load, message.size);
+        }
+
+        let newcomers = &mut connection.newcomers;
+        if let Some(known) = newcomers.iter_mut().find(|known| known.address == address) {
+            known.load = known.load.plus(load);
+            return;
+        }
+        if newcomers.len() >= MAX_ADDRESSES {
+            let weights = newcomers
+                .iter()
+                .map(|known| Weight::default().plus(known.load));
+            let (at, _) =
+                lightest(weights.enumerate().collect(), MAX_ADDRESSES / 2).expect("a full list");
+            newcomers.remove(at);
+        }
+        newcomers.push(Newcomer {
+            address,
+            sample: SampledMessage::new(message),
+            load,
+        });
+    }
+
+    /// Gives a row to each new address of a turn.
+    #[cold]
+    pub(super) fn admit(
+        &self,
+        connection: &mut AddressSampler,
+        fields: &ConnectionFields<'_>,
+        reloads: u32,
+    ) {
+        // Taking the list also frees it, so that an idle connection keeps no memory.
+        let newcomers = std::mem::take(&mut connection.newcomers);
+        // Anybody could displace rows otherwise.
+        if !fields.is_accepted {
+            return;
+        }
+
+        let mut rows = lock(&self.rows);
+        for Newcomer {
+            address,
+            sample,
+            load,
+        } in newcomers
+        {
+            let (owner, size) = (connection.owner(address), sample.size);
+            // Another connection may have brought the same address meanwhile.
+            let counter = self.counter(owner).unwrap_or_else(|| {
+                self.replace_lightest(&mut rows, owner, Note::new(sample, fields, reloads))
+            });
+            counter.add(load, size);
+        }
+    }
+
+    fn replace_lightest(&self, rows: &mut [Option<Box<Row>>], owner: u64, note: Note) -> &Counter {
+        let bucket = self
+            .counters
+            .iter()
+            .zip(rows)
+            .skip(first_row(owner))
+            .take(BUCKET_ROWS);
+        let mut weighed = Vec::from_iter(bucket.map(|(counter, row)| {
+            let weight = row
+                .as_ref()
+                .map(|row| row.handicap.plus(row.in_hour(counter)));
+            ((counter, row), weight.unwrap_or_default())
+        }));
+        let ((counter, row), handicap) =
+            match weighed.iter().position(|((_, row), _)| row.is_none()) {
+                Some(free) => weighed.swap_remove(free),
+                None => lightest(weighed, MAX_CHATTY).expect("a full bucket"),
+            };
+
+        counter.begin(owner);
+        *row = Some(Box::new(Row {
+            note: Arc::new(note),
+            before: History::default(),
+            handicap,
+        }));
+        counter
+    }
+
+    pub(super) fn begin_second(&self) {
+        self.site.begin_second();
+    }
+
+    /// Begins another part of the hour, and forgets the addresses without a message in the last one.
+    pub(super) fn begin_period(&self) {
+        let mut all = Load::default();
+        for (counter, place) in self.counters.iter().zip(lock(&self.rows).iter_mut()) {
+            let Some(row) = place else { continue };
+            row.before.begin(Period::Hour, counter.load.read());
+            row.handicap = Weight::default();
+
+            let load = row.in_hour(counter);
+            all = all.plus(load);
+            if load.messages == 0 {
+                counter.begin(0);
+                *place = None;
+            }
+        }
+        self.site.set_hour(all);
+    }
+
+    /// False in a program that chooses its samples itself, because these are not random.
+    pub(super) fn has_estimates(&self) -> bool {
+        self.site.has_drawn()
+    }
+
+    /// The estimates for the last hour, in no order.
+    pub(super) fn latest(&self) -> Vec<AddressLoad> {
+        let rows = lock(&self.rows);
+        let estimates = self
+            .counters
+            .iter()
+            .zip(rows.iter())
+            .filter_map(|(counter, row)| {
+                let row = row.as_ref()?;
+                let Load { messages, bytes } = row.in_hour(counter);
+                Some(AddressLoad {
+                    note: Arc::clone(&row.note),
+                    load: Load {
+                        messages: messages / MESSAGE,
+                        bytes,
+                    },
+                    largest: counter.largest.load(Relaxed),
+                })
+            });
+        estimates.collect()
+    }
+
+    fn counter(&self, owner: u64) -> Option<&Counter> {
+        let bucket = self.counters.get(first_row(owner)..)?.get(..BUCKET_ROWS)?;
+        bucket
+            .iter()
+            .find(|counter| counter.owner.load(Relaxed) == owner)
+    }
+
+    /// A keyed hash as in wyhash. SipHash would cost more than all other work for a drawn message.
+    fn hash(&self, text: &[u8]) -> u64 {
+        let (words, rest) = text.as_chunks::<8>();
+        let last = rest.iter().fold(rest.len() as u64, |word, byte| {
+            (word << 8) | u64::from(*byte)
+        });
+        let words = words.iter().map(|word| u64::from_le_bytes(*word));
+        fold(words.fold(self.key, |hash, word| fold(hash ^ word)) ^ last)
+    }
+}
+
+impl AddressSampler {
+    #[inline]
+    pub(super) fn has_newcomers(&self) -> bool {
+        !self.newcomers.is_empty()
+    }
+
+    /// The [`Counter::owner`] for the hash of an address.
+    fn owner(&self, address: u64) -> u64 {
+        (address ^ self.vhost).max(1)
+    }
+}
+
+impl Counter {
+    fn add(&self, load: Load, size: u64) {
+        self.load.add(load);
+        self.largest.fetch_max(size, Relaxed);
+    }
+
+    /// Another thread may still add a message of the last owner, which an estimate can bear.
+    fn begin(&self, owner: u64) {
+        self.load.take();
+        self.largest.store(0, Relaxed);
+        self.owner.store(owner, Relaxed);
+    }
+}
+
+impl Row {
+    fn in_hour(&self, counter: &Counter) -> Load {
+        counter.load.read().since(self.before.earliest().hour)
+    }
+}
+
+/// A [`Load`] to which several threads add. It counts parts of a [`MESSAGE`].
+#[derive(Debug, Default)]
+struct SharedLoad {
+    messages: AtomicU64,
+    bytes: AtomicU64,
+}
+
+impl SharedLoad {
+    fn add(&self, more: Load) {
+        self.messages.fetch_add(more.messages, Relaxed);
+        self.bytes.fetch_add(more.bytes, Relaxed);
+    }
+
+    fn set(&self, load: Load) {
+        self.messages.store(load.messages, Relaxed);
+        self.bytes.store(load.bytes, Relaxed);
+    }
+
+    fn read(&self) -> Load {
+        Load {
+            messages: self.messages.load(Relaxed),
+            bytes: self.bytes.load(Relaxed),
+        }
+    }
+
+    fn take(&self) -> Load {
+        Load {
+            messages: self.messages.swap(0, Relaxed),
+            bytes: self.bytes.swap(0, Relaxed),
+        }
+    }
+}
+
+/// The index at which the bucket of an owner begins.
+fn first_row(owner: u64) -> usize {
+    owner as usize % (MAX_ADDRESSES / BUCKET_ROWS) * BUCKET_ROWS
+}
+
+/// Mixes a word: both halves of its product with an odd constant.
+fn fold(word: u64) -> u64 {
+    let product = u128::from(word) * 0x9E37_79B9_7F4A_7C15;
+    (product >> 64) as u64 ^ product as u64
+}
+
+/// A drawn message stands for a fractional number of messages, so the counters count in these parts of one.
+const MESSAGE: u64 = 256;
+/// The rows take about 150 KiB, or 400 KiB with the longest names.
+const MAX_ADDRESSES: usize = 256;
+const BUCKET_ROWS: usize = 8;
+/// The most rows of a bucket that stay for their messages.
+const MAX_CHATTY: usize = 3;

@@ -1,0 +1,110 @@
+use gate::Direction::ToBroker;
+use gate::Meter;
+use gate::policy::AddressSyntax;
+use tokio::time::Instant;
+
+use super::*;
+use crate::services::traffic::tests::{fields_of, judged, unlimited};
+use crate::services::traffic::{ConnectionTraffic, Traffic};
+
+struct Sender {
+    traffic: Traffic,
+    connection: ConnectionTraffic,
+    limits: gate::Limits,
+    fields: ConnectionFields<'static>,
+}
+
+impl Sender {
+    fn new() -> Self {
+        Self {
+            traffic: Traffic::new(Instant::now()),
+            connection: ConnectionTraffic::default(),
+            limits: Arc::new(unlimited()).identify(&Default::default(), AddressSyntax::Topic),
+            fields: fields_of("u"),
+        }
+    }
+
+    /// One turn with messages of 100 bytes. Returns how many the gate has shown.
+    fn send<'a>(&mut self, addresses: impl IntoIterator<Item = &'a str>) -> usize {
+        let mut meter = Meter {
+            noted_from: self.traffic.begin_turn(&mut self.connection),
+            ..Meter::default()
+        };
+        let mut shown = 0;
+        for address in addresses {
+            let message = judged(&self.limits, address, 100);
+            meter.message(ToBroker, message.verdict, 100);
+            if !meter.is_small(ToBroker, 100) {
+                meter.noted_from[0] = self.traffic.observe(&mut self.connection, &message);
+                shown += 1;
+            }
+            assert!(self.connection.addresses.newcomers.len() <= MAX_ADDRESSES);
+        }
+        self.traffic
+            .add(&mut self.connection, &meter, || self.fields);
+        self.traffic
+            .add_samples(&mut self.connection, || self.fields);
+        shown
+    }
+}
+
+#[test]
+fn a_drawn_message_to_a_known_address_takes_no_allocation_and_no_lock() {
+    let mut sender = Sender::new();
+    for _ in 0..1_000 {
+        sender.send(["t"]);
+    }
+
+    let mut shown = 0;
+    let allocated =
+        allocation_counter::measure(|| shown = (0..4_000).map(|_| sender.send(["t"])).sum());
+    assert_eq!(allocated.count_total, 0);
+    // The budget of a round trip allows a quarter of these messages to be shown.
+    assert!((500..1_000).contains(&shown), "{shown}");
+
+    let addresses = &sender.traffic.addresses;
+    let before = addresses.latest()[0].load.messages;
+    let rows = lock(&addresses.rows);
+    for _ in 0..1_000 {
+        addresses.observe(
+            &mut sender.connection.addresses,
+            &judged(&sender.limits, "t", 9_000),
+        );
+    }
+    drop(rows);
+    assert!(addresses.latest()[0].load.messages > before + 500);
+}
+
+#[test]
+fn a_flood_keeps_most_of_its_messages_on_the_fast_path() {
+    let mut sender = Sender::new();
+    let shown: usize = (0..1_000).map(|_| sender.send(["t"; 1_000])).sum();
+    assert!(shown < 150_000, "{shown}");
+}
+
+#[test]
+fn the_rows_have_a_ceiling_and_a_busy_address_keeps_its_count() {
+    let mut sender = Sender::new();
+    let rare = Vec::from_iter((0..9_000).map(|number| number.to_string()));
+    sender.send(
+        rare.chunks(9)
+            .flat_map(|some| some.iter().map(String::as_str).chain(["busy"])),
+    );
+
+    let rows = sender.traffic.addresses.latest();
+    assert!(
+        (200..=MAX_ADDRESSES).contains(&rows.len()),
+        "{}",
+        rows.len()
+    );
+    let busy = rows.iter().find(|row| row.note.address == "busy").unwrap();
+    assert!((667..1_333).contains(&busy.load.messages), "{busy:?}");
+}
+
+#[test]
+fn a_client_that_the_broker_has_not_accepted_gets_no_row() {
+    let mut sender = Sender::new();
+    sender.fields.is_accepted = false;
+    sender.send(["t"]);
+    assert!(sender.traffic.addresses.latest().is_empty());
+}

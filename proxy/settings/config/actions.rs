@@ -1,0 +1,98 @@
+//! Reads the rules that choose the action for certain clients, and those that only select clients.
+
+use gate::internal::{ClientRule, clients_spec};
+use gate::policy::{ByteSize, Group, OnOversize, Selector, network};
+
+use super::problem::parse_each;
+use super::quotas::for_clients;
+use super::{Problem, Warning};
+use crate::settings::cli::{self, Invocation, ON_OVERSIZE_FOR};
+
+/// All valid rules of `--on-oversize-for`. Adds the problems with the others to `problems`.
+pub(super) fn read(
+    line: &Invocation,
+    groups: &[Group],
+    problems: &mut Vec<Problem>,
+) -> Vec<ClientRule<OnOversize>> {
+    let rule = |text: &str| {
+        let (selectors, word) = text.rsplit_once('=').ok_or("`=MODE` is missing")?;
+        let value = cli::on_oversize(word.trim())
+            .map_err(|_| format!("`{word}` is not a mode; use reject, detach or close"))?;
+        Ok(ClientRule {
+            selectors: for_clients(selectors, groups)?,
+            text: format!("{ON_OVERSIZE_FOR} {text}").into(),
+            value,
+        })
+    };
+    let expected = |fault: String| format!("a rule such as user:celery=detach; {fault}");
+    let texts = &line.flags.on_oversize_for;
+    parse_each(line, ON_OVERSIZE_FOR, texts, problems, |text| {
+        rule(text).map_err(|fault| Problem::new(ON_OVERSIZE_FOR, text, expected(fault)))
+    })
+}
+
+/// All valid rules of `--no-advertise-to`, `--debug-for` or `--deny`. Adds the problems with the others to `problems`.
+pub(super) fn read_clients(
+    line: &Invocation,
+    flag: &'static str,
+    texts: &[String],
+    groups: &[Group],
+    problems: &mut Vec<Problem>,
+    warnings: &mut Vec<Warning>,
+) -> Vec<ClientRule<()>> {
+    parse_each(line, flag, texts, problems, |text| {
+        let rule = clients_spec(flag, text)?;
+        let mut selectors = rule.selectors().iter();
+        if let Some(expected) = selectors.find_map(|it| expected(flag, it, groups)) {
+            return Err(Problem::new(flag, text, expected));
+        }
+        if let Some(value) = rule.selectors().iter().find_map(copied_value) {
+            let hint = format!(
+                "`={value}` is read as part of the name; remove it, because {flag} has no size, rate or duration"
+            );
+            warnings.push(Warning::rule(&rule.limit().rule, hint));
+        }
+        Ok(ClientRule::like(&rule, ()))
+    })
+}
+
+/// What is expected instead of a selector that these flags cannot have.
+fn expected(flag: &str, selector: &Selector, groups: &[Group]) -> Option<String> {
+    const FOR_CLIENTS: &str = "selectors for clients: peer:, client:, user:, group: or vhost:";
+    let text = selector.to_string();
+    let name = text.trim_start_matches("address:");
+    Some(match selector {
+        Selector::Address(_) if network(name).is_ok() => format!("peer:{name} for an IP address"),
+        Selector::Address(_) if flag == DENY => {
+            format!("{FOR_CLIENTS}; to block a topic or a queue, write --limit address:TOPIC=16")
+        }
+        Selector::Address(_) => FOR_CLIENTS.to_owned(),
+        Selector::Group(name) if groups.iter().all(|it| it.name != *name) => {
+            "a group that --group declares".to_owned()
+        }
+        _ => return None,
+    })
+}
+
+/// The end of a name that looks like the value of a rule. The line may be a copy of a `--limit` or a `--rate`, or a
+/// denial may be meant to expire.
+fn copied_value(selector: &Selector) -> Option<String> {
+    let text = selector.to_string();
+    let (name, value) = text.rsplit_once('=')?;
+
+    // An attribute of a subject may be a number, as in `user:CN=7`.
+    let attribute = name.rsplit([':', '+']).next()?;
+    if SUBJECT_ATTRIBUTES.split(' ').any(|it| it == attribute) {
+        return None;
+    }
+
+    let amount = value.trim();
+    let is_value = amount.parse::<ByteSize>().is_ok()
+        || super::quotas::is_rate(amount)
+        || cli::duration(amount).is_ok()
+        || cli::on_oversize(amount).is_ok();
+    is_value.then(|| value.to_owned())
+}
+
+const SUBJECT_ATTRIBUTES: &str = "CN C DC GN L O OU SN ST STREET UID postalCode serialNumber";
+pub(super) const DENY: &str = "--deny";

@@ -1,0 +1,97 @@
+//! Routes that are valid one by one, but may not do what the operator expects.
+
+use std::net::{IpAddr, UdpSocket};
+
+use certs::internal::ClientAuth;
+use parsers::proxy_protocol::Version;
+
+use super::{ListenerConfig, UpstreamTls, Warning};
+use crate::settings::cli::Upstream;
+
+pub(super) fn warnings(listeners: &[ListenerConfig]) -> Vec<Warning> {
+    let warning =
+        |upstream: &Upstream, hint: &str| Warning::effect(&format!("--upstream {upstream}"), hint);
+
+    let mut warnings = Vec::new();
+    for (upstream, routes) in by_upstream(listeners) {
+        let differ =
+            |has: fn(&&ListenerConfig) -> bool| routes.iter().any(has) && !routes.iter().all(has);
+        for (is_mixed, what) in [
+            (differ(|listener| listener.upstream_tls.is_some()), "TLS"),
+            (
+                differ(|listener| listener.proxy_header.is_some()),
+                "a PROXY header",
+            ),
+        ] {
+            let hint = format!(
+                "is reached both with and without {what}, but a broker's port usually takes only one of these; give each kind a port of its own"
+            );
+            warnings.extend(is_mixed.then(|| warning(upstream, &hint)));
+        }
+
+        // That is not certain, because a packet filter may send the connection elsewhere.
+        if let Some(route) = routes.iter().find(|listener| may_loop(listener, upstream)) {
+            let hint = format!(
+                "is this host's own address, so sizegate would connect to itself (--listen {}) in a loop; move the broker to another port",
+                route.listen
+            );
+            warnings.push(warning(upstream, &hint));
+        }
+    }
+
+    warnings
+}
+
+/// The upstreams that cannot tell the clients of a listener with certificates from those of one without.
+pub(crate) fn blind_to_certificates(listeners: &[ListenerConfig]) -> Vec<String> {
+    let is_unmarked = |it: &&ListenerConfig| {
+        let issues = |tls: &UpstreamTls| tls.certificates.has_issuer();
+        it.proxy_header != Some(Version::V2) && !it.upstream_tls.as_ref().is_some_and(issues)
+    };
+    let requires = |it: &&ListenerConfig| it.client_auth == Some(ClientAuth::Required);
+    let blind = by_upstream(listeners).into_iter().filter(|(_, routes)| {
+        routes.iter().any(|it| requires(it) && is_unmarked(it)) && !routes.iter().all(requires)
+    });
+    blind.map(|(upstream, _)| upstream.to_string()).collect()
+}
+
+fn by_upstream(listeners: &[ListenerConfig]) -> Vec<(&Upstream, Vec<&ListenerConfig>)> {
+    let mut all = Vec::<(&Upstream, Vec<_>)>::new();
+    for route in listeners {
+        let Some(upstream) = route.destination.upstream() else {
+            continue;
+        };
+        match all.iter_mut().find(|(known, _)| is_same(known, upstream)) {
+            Some((_, routes)) => routes.push(route),
+            None => all.push((upstream, vec![route])),
+        }
+    }
+    all
+}
+
+/// A certificate often names `localhost`, where a plain upstream has the address.
+fn is_same(one: &Upstream, other: &Upstream) -> bool {
+    let is_localhost = |it: &Upstream| ["localhost", "127.0.0.1"].contains(&&*it.host);
+    one.port == other.port
+        && (one.host.eq_ignore_ascii_case(&other.host) || is_localhost(one) && is_localhost(other))
+}
+
+/// Whether a wildcard listener takes the connections to its own upstream. No name is resolved, because that can hang.
+fn may_loop(route: &ListenerConfig, upstream: &Upstream) -> bool {
+    let listen = route.listen.address;
+    if !listen.ip().is_unspecified() || listen.port() != upstream.port {
+        return false;
+    }
+    match upstream.host.parse::<IpAddr>() {
+        // Connecting a UDP socket sends nothing. It shows the source that the host would use.
+        Ok(ip) => UdpSocket::bind((listen.ip(), 0)).is_ok_and(|socket| {
+            let connected = socket.connect((ip, upstream.port));
+            let source = connected.and_then(|()| socket.local_addr());
+            source.is_ok_and(|it| it.ip().to_canonical() == ip.to_canonical())
+        }),
+        Err(_) => rustix::system::uname()
+            .nodename()
+            .to_bytes()
+            .eq_ignore_ascii_case(upstream.host.as_bytes()),
+    }
+}

@@ -1,0 +1,348 @@
+//! Warnings about valid settings with effects that an operator may not expect.
+//!
+//! They are logged at the start and at each reload, and printed by `--check`. Each function finds one kind.
+
+use std::collections::{BTreeSet, HashSet};
+use std::fmt;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::time::Duration;
+
+use certs::text::{clean, is_dash};
+use gate::internal::{AnyRule, lifted_quotas, mistake, shadowed_client_rules, syntaxes_of};
+use gate::policy::{
+    AddressSyntax, Limit, Mode, OnOversize, Policy, PolicySpec, Rule, Selector, VhostPattern,
+    network,
+};
+use gate::protocols::ProtocolChoice;
+use gate::protocols::amqp10::Presettled;
+use gate::protocols::mqtt::VhostSource;
+use tracing::warn;
+
+use super::Destination;
+use super::limits::Rules;
+use super::listener::listeners;
+use crate::settings::cli::{
+    self, Flags, Invocation, ON_BROKER_DOWN, OnBrokerDown, TypedFlag, counted,
+};
+
+/// An effect of a setting.
+#[derive(Clone, Debug)]
+pub(crate) struct Warning {
+    /// The flag that causes it.
+    flag: String,
+    /// The effect, and how to avoid it.
+    hint: String,
+    /// The message in the log.
+    message: &'static str,
+}
+
+impl Warning {
+    pub(super) fn effect(flag: &str, hint: &str) -> Self {
+        Self {
+            flag: flag.to_owned(),
+            hint: hint.to_owned(),
+            message: SIDE_EFFECTS,
+        }
+    }
+
+    pub(super) fn rule(flag: &str, hint: String) -> Self {
+        Self {
+            flag: flag.to_owned(),
+            hint,
+            message: NO_EFFECT,
+        }
+    }
+
+    pub(crate) fn flag(&self) -> &str {
+        &self.flag
+    }
+
+    pub(crate) fn is_about_rule(&self) -> bool {
+        self.message == NO_EFFECT
+    }
+
+    /// Logs each warning in a line of its own, up to a maximum.
+    pub(crate) fn log(warnings: &[Self]) {
+        for it in warnings.iter().take(MAX_LOGGED) {
+            warn!(flag = it.flag, hint = it.hint, "{}", it.message);
+        }
+        if warnings.len() > MAX_LOGGED {
+            let flag = counted(warnings.len() - MAX_LOGGED, "more rule");
+            warn!(flag, hint = "--check lists them all", "{NO_EFFECT}");
+        }
+    }
+}
+
+impl fmt::Display for Warning {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "warning: {}: {}", self.flag, self.hint)
+    }
+}
+
+/// Finds the warnings for valid flags, their limits, and the policy compiled from these.
+pub(super) fn find(line: &Invocation, rules: &Rules, policy: &Policy) -> Vec<Warning> {
+    let flags = &line.flags;
+    let limits = &rules.spec;
+    let review = Review { flags, limits };
+
+    let typed = line.typed.iter();
+    let spelt = typed.filter(|given| line.spelling(given.flag) == given.flag);
+    let mut warnings = Vec::from_iter(spelt.filter_map(ambiguous));
+    warnings.extend(rules.ambiguous.iter().cloned());
+    warnings.extend(review.open_page());
+    warnings.extend(review.short_connect_timeout());
+    warnings.extend(ports_that_stay_open(line));
+    warnings.extend(super::optional_certificates::warnings(line, rules));
+    if limits.mode == Mode::Enforce {
+        warnings.extend(review.auto_ack());
+        warnings.extend(review.delivery_limit(rules));
+        warnings.extend(review.equal_limits());
+        warnings.extend(review.prefetched());
+    } else {
+        let hint = "a dry run only reports the clients that match, and they stay connected; remove --dry-run to deny them";
+        let denied = rules.denied.iter();
+        warnings.extend(denied.map(|rule| Warning::rule(&rule.text, hint.to_owned())));
+    }
+
+    let syntaxes = syntaxes_of(flags.protocol);
+    warnings.extend(review.mistakes(&limits.send_rules, &syntaxes));
+    warnings.extend(review.mistakes(&limits.receive_rules, &syntaxes));
+    warnings.extend(review.mistakes(&rules.quotas, &syntaxes));
+    warnings.extend(review.mistakes(&rules.actions, &syntaxes));
+    warnings.extend(review.mistakes(&rules.unadvertised, &syntaxes));
+    warnings.extend(review.mistakes(&rules.debugged, &syntaxes));
+    warnings.extend(review.mistakes(&rules.denied, &syntaxes));
+
+    let sizes = policy.shadowed(limits, &syntaxes).into_iter();
+    let sizes = sizes.map(|(rule, hint)| (rule.text(), hint));
+    let mut shadowed = HashSet::new();
+    for (rule, hint) in sizes.chain(shadowed_client_rules(policy, &syntaxes)) {
+        shadowed.insert(rule);
+        warnings.push(Warning::rule(rule, hint));
+    }
+
+    for (lifted, winner) in lifted_quotas(policy) {
+        let hint = format!(
+            "does not count the clients that match {}, because only one rule of a kind applies to a client; \
+             keep one of the two rules, or allow for both amounts together",
+            winner.rule
+        );
+        if !shadowed.contains(lifted.text()) {
+            warnings.push(Warning::rule(&lifted.rule, hint));
+        }
+    }
+
+    for (group, text) in limits.groups.iter().zip(&flags.group) {
+        let warning = |hint| Warning::rule(&format!("--group {text}"), hint);
+        warnings.extend(group.mistake().map(warning));
+    }
+
+    warnings
+}
+
+/// The clients of a redirect have different brokers, so their port cannot track a single broker.
+fn ports_that_stay_open(line: &Invocation) -> Vec<Warning> {
+    if line.flags.on_broker_down == OnBrokerDown::Wait {
+        return Vec::new();
+    }
+    let listeners = listeners(line).into_iter();
+    let redirected = listeners.filter(|listener| listener.destination == Destination::Original);
+    let warnings = redirected.map(|listener| {
+        let hint = format!(
+            "has no effect on --listen {}, because with --original-destination each client has a broker of its own; \
+             give the listener an --upstream, or let the load balancer request /brokerz",
+            listener.listen
+        );
+        Warning::effect(&format!("{ON_BROKER_DOWN} refuse"), &hint)
+    });
+    warnings.collect()
+}
+
+/// A value that may not mean what it looks like.
+fn ambiguous(typed: &TypedFlag) -> Option<Warning> {
+    let value = typed.value.as_deref()?;
+    let is_no_name = || {
+        value.contains([',', ';', '*', ' ', '"', '\'']) && !value.contains('=')
+            || value.starts_with("user:")
+    };
+    let hint = match typed.flag {
+        "--local-user" if is_no_name() => {
+            "this is read as one exact name; repeat --local-user NAME for each user".to_owned()
+        }
+        _ if typed.is_duration() => cli::ambiguous_month(value)?,
+        _ => return None,
+    };
+    Some(Warning::effect(&format!("{} {value}", typed.flag), &hint))
+}
+
+/// A name that a client can have, but that was more likely copied from a document or from the wrong field of the log.
+fn mistyped(selector: &Selector) -> Option<String> {
+    let text = selector.to_string();
+    let plain = clean(&text).replace(is_dash, "-").replace('\u{A0}', " ");
+    if let Some(odd) = text.chars().find(|&c| !plain.contains(c)) {
+        let code = u32::from(odd);
+        return Some(format!(
+            "the name has a typographic hyphen or another special character (U+{code:04X}); write {plain}"
+        ));
+    }
+
+    let name = text
+        .strip_prefix("client:")
+        .or(text.strip_prefix("user:"))?;
+    let host = name.parse().map(|it: SocketAddr| it.ip().to_string());
+    let host = host.as_deref().unwrap_or(name);
+    let advice = match network(host) {
+        Ok(_) => host,
+        Err(_) if host.replace('*', "0").parse::<Ipv4Addr>().is_ok() => "NETWORK/BITS",
+        Err(_) => return None,
+    };
+    Some(format!(
+        "{}: matches a name, and not an IP address; write peer:{advice}",
+        selector.name()
+    ))
+}
+
+/// The settings that are searched for warnings.
+struct Review<'a> {
+    flags: &'a Flags,
+    limits: &'a PolicySpec,
+}
+
+impl Review<'_> {
+    /// The rules with a selector that does not match what it seems to.
+    fn mistakes(&self, rules: &[impl AnyRule], syntaxes: &[AddressSyntax]) -> Vec<Warning> {
+        let warnings = rules.iter().filter_map(|rule| {
+            let unmatched = || rule.selectors().iter().find_map(|it| self.unmatched(it));
+            let mistyped = || rule.selectors().iter().find_map(mistyped);
+            let hint = mistake(rule.selectors(), syntaxes)
+                .or_else(mistyped)
+                .or_else(unmatched);
+            Some(Warning::rule(rule.text(), hint?))
+        });
+        warnings.collect()
+    }
+
+    /// Why a selector cannot match under the other flags. Without a listener, TLS is unknown.
+    fn unmatched(&self, selector: &Selector) -> Option<String> {
+        let flags = self.flags;
+        let knows_tls = !flags.listen.is_empty() && flags.proxy_protocol_from.is_empty();
+        let splits_users = flags.mqtt_vhost == VhostSource::UserName && self.allows("mqtt");
+
+        let vhost = match selector {
+            Selector::User(_) if splits_users && selector.to_string().matches(':').count() > 1 => {
+                let text = selector.to_string();
+                let (vhost, user) = text.strip_prefix("user:")?.rsplit_once(':')?;
+                return Some(format!(
+                    "--mqtt-vhost username splits MQTT user names; write vhost:{vhost},user:{user}"
+                ));
+            }
+            Selector::User(_) if knows_tls && flags.tls_client_ca.is_empty() => {
+                let hint = "no listener asks for a client certificate; add --tls-client-ca, or write the login name";
+                let is_subject = selector.to_string().starts_with("user:CN=");
+                return is_subject.then(|| hint.to_owned());
+            }
+            Selector::Vhost(pattern) => pattern,
+            Selector::Group(name) => name.vhost()?,
+            _ => return None,
+        };
+
+        let has_vhosts = match flags.mqtt_vhost {
+            _ if flags.protocol != ProtocolChoice::Only("mqtt") => true,
+            VhostSource::UserName => true,
+            VhostSource::ServerName => !knows_tls || flags.listen.iter().any(|it| it.uses_tls),
+            VhostSource::Nowhere => false,
+        };
+        let hint = "MQTT clients have no vhost under these flags, so this can only lower the limit for user names \
+                    such as VHOST:USER; use --mqtt-vhost username, or --mqtt-vhost sni with TLS";
+        (!has_vhosts && VhostPattern::new("/").as_ref() != Ok(vhost)).then(|| hint.to_owned())
+    }
+
+    /// The live page has no login.
+    fn open_page(&self) -> Option<Warning> {
+        let address = self.flags.live.address()?;
+        let hint = format!(
+            "the page shows user names and topics without a login to everyone who can reach this address; \
+             use --live 127.0.0.1:{}, or restrict access to the port",
+            address.port()
+        );
+        let is_local = address.ip().to_canonical().is_loopback();
+        (!is_local).then(|| Warning::effect(&format!("--live {address}"), &hint))
+    }
+
+    fn short_connect_timeout(&self) -> Option<Warning> {
+        let timeout = self.flags.connect_timeout;
+        let flag = format!("--connect-timeout {}", humantime::format_duration(timeout));
+        let hint = "in a burst of logins, a healthy broker accepts some connections only after more than a second, so \
+                    their clients are closed; remove the flag, and use --on-broker-down refuse for a quick failover";
+        (timeout < MIN_SAFE_CONNECT_TIMEOUT).then(|| Warning::effect(&flag, hint))
+    }
+
+    fn auto_ack(&self) -> Option<Warning> {
+        Some(Warning::effect(
+            &self.amqp_receive_limits().next()?.rule,
+            "an AMQP consumer with auto-ack loses a refused delivery without \
+                   dead-lettering; use manual acknowledgements",
+        ))
+    }
+
+    fn delivery_limit(&self, rules: &Rules) -> Option<Warning> {
+        self.amqp_receive_limits().next()?;
+        let mut actions = [("--on-oversize", self.limits.on_oversize)]
+            .into_iter()
+            .chain(rules.actions.iter().map(|it| (it.text(), it.value)));
+        let (flag, _) = actions.find(|(_, action)| *action != OnOversize::Reject)?;
+        Some(Warning::effect(
+            flag,
+            "with a receive limit, detach and close use up the delivery limit of a quorum \
+                   queue, also for messages within the limit; use reject",
+        ))
+    }
+
+    fn equal_limits(&self) -> Option<Warning> {
+        let send = limits(&self.limits.send, &self.limits.send_rules);
+        let send: BTreeSet<u64> = send.map(|limit| limit.size.0).collect();
+        let receive = self.amqp_receive_limits().find(|limit| {
+            let below = send.range(..=limit.size.0).next_back();
+            below.is_some_and(|send| limit.size.0 - send < ADDED_BY_RABBITMQ)
+        })?;
+        self.allows("amqp10").then_some(Warning::effect(
+            &receive.rule,
+            "RabbitMQ adds about 53 bytes to an AMQP 1.0 message, so equal limits discard \
+                   accepted messages; make the receive limit 1Ki larger than the send limit",
+        ))
+    }
+
+    fn prefetched(&self) -> Option<Warning> {
+        let applies = self.allows("amqp10") && self.flags.presettled == Presettled::Unsettled;
+        applies.then_some(Warning::effect(
+            "--presettled unsettled",
+            "a consumer that leaves loses the pre-settled messages that it has prefetched; \
+                   use a small prefetch",
+        ))
+    }
+
+    /// The limits that can apply to an AMQP consumer.
+    fn amqp_receive_limits(&self) -> impl Iterator<Item = &Limit> {
+        limits(&self.limits.receive, &self.limits.receive_rules)
+            .filter(|_| self.allows("amqp091") || self.allows("amqp10"))
+    }
+
+    fn allows(&self, protocol: &'static str) -> bool {
+        [ProtocolChoice::Auto, ProtocolChoice::Only(protocol)].contains(&self.flags.protocol)
+    }
+}
+
+/// The limits of one direction, except those of 0.
+fn limits<'a>(default: &'a Limit, rules: &'a [Rule]) -> impl Iterator<Item = &'a Limit> {
+    let all = [default].into_iter().chain(rules.iter().map(Rule::limit));
+    all.filter(|limit| limit.size.0 > 0)
+}
+
+const SIDE_EFFECTS: &str = "setting has side effects";
+const NO_EFFECT: &str = "rule may not apply";
+/// A full accept queue drops a SYN, and Linux repeats it after one second.
+const MIN_SAFE_CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// The most warnings in the log for one configuration.
+const MAX_LOGGED: usize = 50;
+/// The bytes that RabbitMQ adds to an AMQP 1.0 message with a short address.
+const ADDED_BY_RABBITMQ: u64 = 53;

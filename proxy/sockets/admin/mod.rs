@@ -1,0 +1,64 @@
+//! The admin port: health probes and metrics.
+
+pub mod http;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+
+use http_body_util::Full;
+use hyper::body::{Bytes, Incoming};
+use hyper::{Method, Request, Response, StatusCode};
+use tokio::net::TcpListener;
+use tokio::task::spawn_blocking;
+
+use self::http::{found, method_not_allowed, text};
+use crate::services::Services;
+use crate::sockets::upstream::BrokerProbes;
+
+/// The state behind the answers.
+#[derive(Clone, Debug)]
+pub(crate) struct AdminPort {
+    pub(crate) services: Arc<Services>,
+    pub(crate) brokers: Arc<BrokerProbes>,
+}
+
+impl AdminPort {
+    /// Answers requests until the task ends.
+    pub(crate) async fn serve(self, listener: TcpListener) {
+        http::serve(listener, move |request| self.clone().respond(request)).await;
+    }
+
+    async fn respond(self, request: Request<Incoming>) -> Response<Full<Bytes>> {
+        let reads = matches!(*request.method(), Method::GET | Method::HEAD);
+        // HAProxy's checks use OPTIONS and the path `/` by default.
+        let checks = request.method() == Method::OPTIONS;
+        let path = match request.uri().path() {
+            "/" if checks => "/brokerz",
+            path => path,
+        };
+
+        match path {
+            "/metrics" if reads => {
+                // This thread also serves clients, and many rules or descriptors take their time.
+                let rendered = spawn_blocking(move || self.services.render()).await;
+                found(METRICS_TYPE, rendered.expect("the runtime still runs"))
+            }
+            "/metrics" => method_not_allowed("GET, HEAD"),
+            "/livez" | "/healthz" | "/readyz" | "/brokerz" if !reads && !checks => {
+                method_not_allowed("GET, HEAD, OPTIONS")
+            }
+            "/livez" | "/healthz" => text(StatusCode::OK, "ok"),
+            "/readyz" | "/brokerz" if self.services.lifecycle.is_draining() => {
+                text(StatusCode::SERVICE_UNAVAILABLE, "draining")
+            }
+            "/readyz" => text(StatusCode::OK, "ready"),
+            "/brokerz" if self.brokers.are_reachable().await => text(StatusCode::OK, "ok"),
+            "/brokerz" => text(StatusCode::SERVICE_UNAVAILABLE, "broker unreachable"),
+            _ => text(StatusCode::NOT_FOUND, "not found"),
+        }
+    }
+}
+
+/// The media type of Prometheus' text format.
+const METRICS_TYPE: &str = "text/plain; version=0.0.4";

@@ -1,0 +1,271 @@
+//! Connections to the broker.
+//!
+//! A connection takes these steps: resolve the name, try its addresses, send the PROXY header, and
+//! complete TLS. Probes take the same steps without a client.
+
+mod mismatch;
+mod own;
+mod probe;
+mod proxy_header;
+mod resolve;
+mod socket;
+mod stagger;
+mod tls;
+mod watch;
+
+use std::fmt;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use certs::BrokerTls;
+use parsers::proxy_protocol::{TlsFields, Version};
+use rustix::io::Errno;
+use tokio::net::TcpStream;
+use tokio_rustls::rustls::{self, AlertDescription, ClientConfig};
+
+pub(crate) use mismatch::{BrokerLeg, FIRST_BYTES};
+pub use own::{OwnConnectionEntry, OwnConnections};
+pub(crate) use probe::BrokerProbes;
+pub(crate) use watch::BrokerWatch;
+
+use self::resolve::BrokerName;
+use self::socket::{DialPurpose, NoLocalPort, open};
+use self::tls::connect_tls;
+use crate::services::memory::ClientCost;
+use crate::settings::cli::Upstream;
+use crate::settings::config::{Destination, UpstreamTls};
+use crate::sockets::listen::ListenerSettings;
+use crate::transport::{
+    BrokerSizes, ClientOrigin, ClientTls, HandshakeError, Hop, SocketStream, canonical,
+};
+
+/// How the clients of a listener are connected to their broker.
+#[derive(Debug)]
+pub struct Route {
+    /// What the listener requires before the client's protocol begins.
+    pub incoming: ListenerSettings,
+    /// The broker's address.
+    pub destination: Destination,
+    /// The version of the PROXY header for the broker; none sends no header.
+    pub proxy_header: Option<Version>,
+    /// TLS with the broker; none is plain TCP.
+    pub tls: Option<UpstreamTls>,
+    /// The open connections to brokers, to detect loops. Only [`Destination::Original`] needs them.
+    pub own: Arc<OwnConnections>,
+}
+
+impl Route {
+    pub(crate) fn client_cost(&self) -> ClientCost {
+        ClientCost {
+            has_client_tls: self.incoming.tls.is_some(),
+            has_broker_tls: self.tls.is_some(),
+        }
+    }
+
+    /// The error of an attempt that has run out of time.
+    pub(crate) fn timeout_error(&self) -> ConnectError {
+        if self.name().is_some_and(|name| name.is_unanswered()) {
+            return ConnectError::Resolve(io::ErrorKind::TimedOut.into());
+        }
+        ConnectError::Timeout
+    }
+
+    /// The broker's name; none if it needs no look-up.
+    fn name(&self) -> Option<Arc<BrokerName>> {
+        let upstream = self.destination.upstream()?;
+        upstream
+            .host
+            .parse::<IpAddr>()
+            .is_err()
+            .then(|| BrokerName::of(upstream))
+    }
+
+    /// The broker's address for the log.
+    pub fn broker<'a>(&'a self, client: &'a Hop) -> &'a (dyn fmt::Display + Sync) {
+        match &self.destination {
+            Destination::Upstream(upstream) => upstream,
+            Destination::Original => &client.to,
+        }
+    }
+}
+
+/// A connection to a broker.
+#[derive(Debug)]
+pub struct Connected {
+    /// The stream, ready for the client's bytes.
+    pub stream: SocketStream,
+    /// Registers the connection as one of sizegate's own. Drop it before the stream.
+    pub entry: Option<OwnConnectionEntry>,
+}
+
+/// Connects a client to its broker, including the PROXY header and TLS.
+pub async fn connect(route: &Route, origin: &ClientOrigin) -> Result<Connected, ConnectError> {
+    connect_as(route, origin, &ClientTls::default(), BrokerSizes::default()).await
+}
+
+/// Connects a client to its broker, and passes on what is known about the TLS and the socket of the client.
+pub(crate) async fn connect_as(
+    route: &Route,
+    origin: &ClientOrigin,
+    client: &ClientTls,
+    sizes: BrokerSizes,
+) -> Result<Connected, ConnectError> {
+    let (broker, entry) = match &route.destination {
+        Destination::Upstream(upstream) => (
+            connect_to_any(upstream, DialPurpose::Traffic(sizes)).await?,
+            None,
+        ),
+        Destination::Original => {
+            let (broker, entry) = connect_to_original(origin.hop, &route.own, sizes).await?;
+            (broker, Some(entry))
+        }
+    };
+    let config = |tls: &BrokerTls| tls.for_client(client.certificate.as_ref());
+    let stream = negotiate(route, broker, origin, &client.fields, config).await?;
+    Ok(Connected { stream, entry })
+}
+
+/// Sends the PROXY header and completes the TLS handshake, if the route has them.
+async fn negotiate(
+    route: &Route,
+    mut broker: TcpStream,
+    origin: &ClientOrigin,
+    fields: &TlsFields,
+    config: impl FnOnce(&BrokerTls) -> Result<Arc<ClientConfig>, rustls::Error>,
+) -> Result<SocketStream, ConnectError> {
+    if let Some(version) = route.proxy_header {
+        proxy_header::write(&mut broker, version, origin, fields)
+            .await
+            .map_err(ConnectError::Unreachable)?;
+    }
+    let host = route.destination.upstream().map(|it| &*it.host);
+    let Some(tls) = &route.tls else {
+        return Ok(SocketStream::Plain(broker));
+    };
+    let config =
+        config(&tls.certificates).map_err(|it| ConnectError::Tls(HandshakeError::Fault(it)))?;
+    let stream = connect_tls(tls, config, broker, host).await;
+    stream.map(SocketStream::Tls).map_err(ConnectError::Tls)
+}
+
+/// Connects to the original destination of a client, unless the client is sizegate itself.
+///
+/// A redirect that applies to all users also redirects sizegate's own connections back to sizegate.
+/// Connections are registered before any data is sent, and a client that gets here has sent data. So a
+/// connection of sizegate itself is always found.
+async fn connect_to_original(
+    hop: Hop,
+    own: &Arc<OwnConnections>,
+    sizes: BrokerSizes,
+) -> Result<(TcpStream, OwnConnectionEntry), ConnectError> {
+    if own.contains(hop) {
+        return Err(ConnectError::Loop);
+    }
+    let broker = open(hop.to, DialPurpose::Traffic(sizes)).await?;
+    let from = broker.local_addr().map_err(ConnectError::Unreachable)?;
+    let entry = own.register(Hop {
+        from: canonical(from),
+        to: hop.to,
+    });
+    Ok((broker, entry))
+}
+
+/// Tries each address of a broker until one accepts the connection.
+async fn connect_to_any(
+    upstream: &Upstream,
+    purpose: DialPurpose,
+) -> Result<TcpStream, ConnectError> {
+    if let Ok(ip) = upstream.host.parse() {
+        return open(SocketAddr::new(ip, upstream.port), purpose).await;
+    }
+    let open_any =
+        |addresses| stagger::first_connected(addresses, move |address| open(address, purpose));
+    // Boxed, so that a client of a broker without a name does not pay for this state.
+    Box::pin(BrokerName::of(upstream).connect(purpose, open_any)).await
+}
+
+/// The reason why a broker could not be reached.
+#[derive(Debug, thiserror::Error)]
+pub enum ConnectError {
+    /// The name has no address.
+    #[error("the broker's name cannot be resolved")]
+    Resolve(#[source] io::Error),
+    /// Nothing listens on the port.
+    #[error("the broker refuses connections")]
+    Refused(#[source] io::Error),
+    /// There is no route to the broker, or its connection broke.
+    #[error("the broker cannot be reached")]
+    Unreachable(#[source] io::Error),
+    /// The broker did not answer within `--connect-timeout`.
+    #[error("the broker does not answer")]
+    Timeout,
+    /// The client is one of sizegate's own connections to the broker.
+    #[error(
+        "loop: a connection of sizegate to the broker was redirected back to sizegate; \
+         exclude sizegate's user from the redirect"
+    )]
+    Loop,
+    /// The TLS handshake failed, or the broker ended TLS before it sent any data.
+    #[error("TLS with the broker failed: {0}")]
+    Tls(HandshakeError),
+}
+
+impl ConnectError {
+    /// Whether another attempt may succeed. A restarting broker will be back, but a loop or a rejected
+    /// certificate needs a configuration change.
+    pub fn may_recover(&self) -> bool {
+        !matches!(self, Self::Loop | Self::Tls(HandshakeError::Fault(_)))
+    }
+
+    /// Whether the broker has sent an alert with which servers refuse a client without a certificate.
+    pub(crate) fn may_lack_certificate(&self) -> bool {
+        use AlertDescription::{BadCertificate, CertificateRequired, HandshakeFailure};
+        let Self::Tls(HandshakeError::Fault(rustls::Error::AlertReceived(alert))) = self else {
+            return false;
+        };
+        matches!(
+            alert,
+            CertificateRequired | HandshakeFailure | BadCertificate
+        )
+    }
+
+    /// Whether the broker may have rejected a client certificate. Only an alert shows that: a broker that is full or
+    /// stopping ends a handshake without one.
+    pub(crate) fn may_reject_certificate(&self) -> bool {
+        matches!(
+            self,
+            Self::Tls(HandshakeError::Fault(rustls::Error::AlertReceived(_)))
+        )
+    }
+
+    /// Whether this host has no ephemeral port left for the connection.
+    pub(crate) fn lacks_ports(&self) -> bool {
+        matches!(self, Self::Unreachable(error) if error.get_ref().is_some_and(|it| it.is::<NoLocalPort>()))
+    }
+
+    /// Whether this host lacks ports or descriptors, which says nothing about the broker.
+    pub(crate) fn is_local(&self) -> bool {
+        let Self::Unreachable(error) = self else {
+            return false;
+        };
+        self.lacks_ports()
+            || matches!(
+                Errno::from_io_error(error),
+                Some(Errno::MFILE | Errno::NFILE)
+            )
+    }
+
+    /// The value of the `reason` label and log field.
+    pub fn reason(&self) -> &'static str {
+        match self {
+            Self::Resolve(_) => "resolve",
+            Self::Refused(_) => "refused",
+            Self::Unreachable(_) if self.lacks_ports() => "other",
+            Self::Unreachable(_) => "unreachable",
+            Self::Timeout => "timeout",
+            Self::Loop => "loop",
+            Self::Tls(_) => "tls",
+        }
+    }
+}
