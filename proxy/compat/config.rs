@@ -14,6 +14,7 @@ use ipnet::IpNet;
 use parsers::proxy_protocol::Version;
 
 use crate::compat::cli::CommandLine;
+use crate::process::drain::DrainOutcome;
 use crate::process::run::{RunError, Sidecar};
 use crate::services::telemetry::LogSettings;
 use crate::settings::cli::{AdminAddress, EarlyExit, Flags, ListenAddress};
@@ -208,7 +209,7 @@ pub fn dispatch(argv: &[OsString]) -> Result<Option<Config>, EarlyExit> {
 }
 
 /// Runs the proxy as the whole process.
-pub fn run_service(config: Config) -> Result<crate::DrainOutcome, RunError> {
+pub fn run_service(config: Config) -> Result<DrainOutcome, RunError> {
     crate::process::serve(config.resolve())
 }
 

@@ -7,11 +7,10 @@ use gate::protocols::Settings;
 use tokio::net::TcpListener;
 
 use crate::compat::telemetry::Metrics;
-use crate::tools::Suggestion;
 use crate::tools::live::facts::{Facts, Question};
 use crate::tools::live::socket;
-use crate::tools::shared::report;
 use crate::tools::top::page;
+use crate::tools::{Suggestion, report};
 
 /// Where the facts come from. The settings may be those of the start.
 #[derive(Clone, Debug)]

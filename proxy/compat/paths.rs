@@ -60,7 +60,7 @@ pub mod live {
     pub mod report {
         pub use crate::compat::live::LiveFacts;
         pub use crate::services::traffic::Latest;
-        pub use crate::tools::shared::report::{
+        pub use crate::tools::report::{
             ClientDirection, ClientName, ClientReport, Count, DirectionReport, LiveReport,
             MessageReport, OtherLimit, OtherRefusal, OtherRefusals,
         };

@@ -10,7 +10,7 @@ use tracing::{info, warn};
 
 use crate::services::Services;
 use crate::services::traffic::ProblemKind;
-use crate::settings::config::TlsFiles;
+use crate::settings::config::{Expiry, TlsFiles, soon_from};
 
 /// The files in use, and their dates.
 pub(super) struct Expiries<'a> {
@@ -108,45 +108,6 @@ impl<'a> Expiries<'a> {
     }
 }
 
-/// How close a certificate is to its end.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Expiry {
-    NotYetValid,
-    Distant,
-    Soon,
-    Past,
-}
-
-impl Expiry {
-    pub(crate) fn of(lifetime: &Lifetime, now: SystemTime) -> Self {
-        match lifetime.at(now) {
-            CertificateValidity::NotYetValid => Self::NotYetValid,
-            CertificateValidity::Valid if now < soon_from(lifetime) => Self::Distant,
-            CertificateValidity::Valid => Self::Soon,
-            CertificateValidity::Expired => Self::Past,
-        }
-    }
-
-    pub(crate) fn text(self, lifetime: &Lifetime) -> String {
-        let (verb, time) = match self {
-            Self::NotYetValid => ("is valid only from", lifetime.not_before),
-            Self::Distant | Self::Soon => ("expires at", lifetime.not_after),
-            Self::Past => ("has expired at", lifetime.not_after),
-        };
-        format!(
-            "a certificate in {} {verb} {}",
-            lifetime.file.display(),
-            humantime::format_rfc3339_seconds(time)
-        )
-    }
-}
-
-/// The time from which an expiry is [`Expiry::Soon`].
-fn soon_from(lifetime: &Lifetime) -> SystemTime {
-    let life = lifetime.not_after.duration_since(lifetime.not_before);
-    lifetime.not_after - LAST_DAYS.min(life.unwrap_or_default() / PARTS_OF_LIFE)
-}
-
 /// For each role, the first to expire of the certificates that expire soon, or else the next one to expire soon.
 fn most_urgent(all: &[Lifetime], now: SystemTime) -> BTreeMap<&'static str, &Lifetime> {
     let rank = |lifetime: &Lifetime| (soon_from(lifetime).max(now), lifetime.not_after);
@@ -174,38 +135,10 @@ fn log((role, lifetime): &Dated, now: SystemTime) {
     }
 }
 
-const LAST_DAYS: Duration = Duration::from_secs(7 * 24 * 60 * 60);
-/// Only the last of these parts is a problem, because automatic renewals usually come after two thirds.
-const PARTS_OF_LIFE: u32 = 5;
 /// The role of revocation lists.
 const LIST: &str = "client-crl";
 /// The system's clock may be set while a timer runs.
 const MAX_SLEEP: Duration = Duration::from_secs(60);
-
-#[cfg(test)]
-#[test]
-fn an_expiry_is_soon_in_the_last_fifth_of_a_life_and_for_at_most_seven_days() {
-    let hour = |hours: u64| SystemTime::UNIX_EPOCH + Duration::from_secs(hours * 3_600);
-    for (life, left, expected) in [
-        (24, 24, Expiry::Distant),
-        (24, 5, Expiry::Distant),
-        (24, 4, Expiry::Soon),
-        (2_160, 169, Expiry::Distant),
-        (2_160, 167, Expiry::Soon),
-    ] {
-        let lifetime = Lifetime {
-            role: certs::CertificateRole::Server,
-            file: "server.crt".into(),
-            not_before: hour(0),
-            not_after: hour(life),
-        };
-        assert_eq!(
-            Expiry::of(&lifetime, hour(life - left)),
-            expected,
-            "{left} of {life}"
-        );
-    }
-}
 
 #[cfg(test)]
 #[test]

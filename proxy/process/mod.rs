@@ -10,7 +10,7 @@
 
 pub(crate) mod commands;
 pub(crate) mod drain;
-pub(crate) mod expiry;
+mod expiry;
 mod ports;
 mod readiness;
 pub(crate) mod reload;

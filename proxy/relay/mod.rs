@@ -1,32 +1,29 @@
 //! One client and its broker connection, from accept to close. It may use `sockets` and everything below that.
 //!
-//! The relay owns sockets, buffers, back-pressure, half close and timeouts. The gate decides what
-//! happens to the bytes, and the relay knows nothing about frames. The relay connects to the broker
-//! when the gate forwards the client's first bytes, so a client that is refused earlier never reaches
-//! the broker.
+//! The relay owns sockets, buffers, back-pressure, half close and timeouts. It knows nothing about frames, because the gate
+//! decides what happens to the bytes. The broker is dialled for the first bytes that the gate forwards, so a client that is
+//! refused earlier never reaches the broker.
+//!
+//! | folder | job |
+//! | --- | --- |
+//! | `start` | takes a connection from its accept to the broker's answer |
+//! | `pump` | runs it turn by turn, and calls all the others |
+//! | `forwarder` | moves the bytes of one direction |
+//! | `admission` | holds a login for `--deny`, `--connections` or a debt |
+//! | `quota` | delays messages for `--rate` |
+//! | `closing` | decides how the connection ends |
+//! | `shutdown` | chooses its moment in a drain |
+//! | `record` | passes what happens to the log, the metrics and the traffic tables |
 
 mod admission;
-mod buffers;
 mod closing;
 mod compat;
-mod detect;
-mod dial;
-mod directions;
 mod forwarder;
-mod handshake;
-mod parts;
 mod pump;
 mod quota;
-mod reception;
 mod record;
 mod shutdown;
 mod start;
-mod start_eviction;
-mod takeover;
-mod task;
-mod time_share;
-mod timers;
-mod watch;
 
 #[cfg(test)]
 mod tests;
@@ -39,29 +36,26 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use gate::contract::Ceiling;
 use gate::protocols::Settings;
-use gate::{Ending, Reason, Side};
+use gate::{Ending, Reason};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
-use tracing::warn;
 
 pub use self::compat::*;
-use self::dial::{BrokerConnection, Dial, broker_lost, record_failure};
-use self::handshake::Handshake;
-use self::pump::{Pump, PumpEvent};
-pub(crate) use self::reception::ClientReception;
+use self::pump::task::run_relay;
 use self::record::ConnectionRecord;
-use self::start::{StartedRelay, start_client};
-use self::takeover::drain_grace;
-use self::task::run_relay;
-use self::time_share::Ticket;
-pub(crate) use self::time_share::TimeShare;
+use self::start::establish::establish;
+use self::start::eviction::within_memory;
+use self::start::handshake::Handshake;
+pub(crate) use self::start::reception::ClientReception;
+use self::start::start_client;
+use self::start::time_share::Ticket;
+pub(crate) use self::start::time_share::TimeShare;
 use crate::services::Services;
 use crate::services::logins::UnidentifiedSlot;
 use crate::services::memory::{Memory, Reservation};
 use crate::services::telemetry::Milestone;
 use crate::settings::cli::Flags;
-use crate::sockets::upstream::{BrokerLeg, ConnectError, Route};
-use crate::transport::Socket;
+use crate::sockets::upstream::{BrokerLeg, Route};
 
 /// What all connections share.
 #[derive(Debug)]
@@ -171,7 +165,7 @@ pub(crate) fn serve_client(
         Some(pump)
     };
 
-    let starting = start_eviction::within_memory(shared, (connection, peer), starting);
+    let starting = within_memory(shared, (connection, peer), starting);
     let connections = &shared.services.lifecycle.connections;
     connections.spawn(run_relay(starting));
 }
@@ -189,86 +183,6 @@ struct Needs {
 struct BrokerNeeds {
     _descriptor: Counted,
     _memory: Reservation,
-}
-
-/// Carries bytes between a client and its broker until the broker has answered; `None` if the connection ended.
-async fn establish<S: Socket>(
-    shared: &Relay,
-    started: StartedRelay<'_, S>,
-    broker: &str,
-) -> Option<Box<Pump<S>>> {
-    let mut pump = started.pump;
-    let mut dial = started.dial;
-    let mut dialled = started.dialled;
-
-    loop {
-        let result = match dialled.take() {
-            Some(result) => *result,
-            None => match (pump.run().await, dial.take()) {
-                (PumpEvent::Over, _) => break,
-                (PumpEvent::Established, _) => return Some(pump),
-                (PumpEvent::NeedsBroker, Some(dial)) => {
-                    let Some(result) = connect(shared, &mut pump, dial, broker).await else {
-                        pump.end_without_broker(Ending::ours(Reason::Drain));
-                        continue;
-                    };
-                    result
-                }
-                (PumpEvent::NeedsBroker, None) => unreachable!("a broker is dialled once"),
-                (PumpEvent::TlsRefused(fault), _) => Err(broker_lost(shared, fault)),
-            },
-        };
-
-        match result {
-            Ok(dialled) => {
-                pump.attach(dialled);
-                pump.reached(Milestone::Dialled(&broker));
-            }
-            Err(error) => {
-                let (connection, peer) = pump.client();
-                record_failure(shared, broker, &error);
-                let reason = error.reason();
-                match &error {
-                    ConnectError::Unreachable(cause) if error.lacks_ports() => {
-                        warn!(connection, %peer, %broker, error = %cause, "local ports exhausted");
-                    }
-                    _ => warn!(connection, %peer, %broker, reason, %error, "broker unreachable"),
-                }
-
-                pump.end_without_broker(Ending::by(Side::Broker, Reason::UpstreamUnreachable));
-            }
-        }
-    }
-
-    pump.close();
-    None
-}
-
-/// Dials the broker, once the login can overtake no earlier connection; `None` if the shutdown comes first.
-async fn connect<S: Socket>(
-    shared: &Relay,
-    pump: &mut Pump<S>,
-    dial: Dial<'_, S>,
-    broker: &str,
-) -> Option<Result<BrokerConnection<S>, ConnectError>> {
-    pump.pause_handshake();
-    let began = Instant::now();
-    pump.await_takeover(broker).await;
-
-    let draining = &shared.services.lifecycle.draining;
-    let shutdown = async {
-        match draining.is_cancelled() {
-            true => Box::pin(drain_grace(shared)).await,
-            false => draining.cancelled().await,
-        }
-    };
-
-    pump.reached(Milestone::Dialling(&broker));
-    tokio::select! {
-        biased;
-        result = dial.begin(began.elapsed()) => Some(result),
-        () = shutdown => None,
-    }
 }
 
 /// Counts a client until this is dropped.

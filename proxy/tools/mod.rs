@@ -12,27 +12,27 @@
 //! | `explain` | `sizegate explain`, which shows the rules for one client and address |
 //! | `verify` | `sizegate verify`, which checks that the broker is protected |
 //! | `live` | connects a command with a running sizegate |
+//! | `report` | makes the facts that `top`, the page and `top --json` show |
 //! | `shared` | what several commands need |
 
 mod explain;
 pub(crate) mod live;
 mod merge;
 mod plan;
-pub(crate) mod shared;
+pub(crate) mod report;
+mod shared;
 mod snapshot;
 mod state;
 mod suggest;
 #[cfg(test)]
-pub(crate) mod test_site;
-#[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 pub(crate) mod top;
 mod verify;
 
 pub(crate) use explain::{EXPLAIN_HELP, explain};
 pub(crate) use merge::merge;
 pub(crate) use plan::plan;
-pub(crate) use shared::collect::Suggestion;
+pub(crate) use report::collect::Suggestion;
 pub(crate) use shared::draft::IDLE;
 pub(crate) use state::State;
 pub(crate) use verify::{Site, verify};

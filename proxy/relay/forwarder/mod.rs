@@ -20,10 +20,10 @@
 //!
 //! Each move needs the source, the core and the sink, which is why the file is long.
 
+pub(super) mod buffers;
 mod claim;
 mod core;
 pub(super) mod gather;
-mod read_ahead;
 mod round;
 mod sink;
 mod sizing;
@@ -37,15 +37,14 @@ use gate::{Reason, Side, Step};
 use tokio::task::coop::has_budget_remaining;
 use tokio::time::Instant;
 
+use self::buffers::LARGE;
 pub(super) use self::core::GateInput;
 use self::core::{Core, Ruling, Run};
 use self::gather::Coming;
-pub(super) use self::read_ahead::{AheadFindings, ReadAhead};
 pub(super) use self::round::{Round, Sockets};
 use self::sink::Sink;
 pub(super) use self::source::Source;
 use self::source::{Arrival, Need, at_most};
-use super::buffers::LARGE;
 use super::closing::{ClosingEvent, StreamState};
 use super::quota::Pacer;
 use super::record::InFlight;

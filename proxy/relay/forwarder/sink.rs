@@ -6,7 +6,7 @@
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
-use crate::relay::buffers::Buffer;
+use super::buffers::Buffer;
 use crate::transport::Socket;
 
 /// The output of one direction. Its calls are pending without a socket, and drop their bytes once it is closed.

@@ -19,13 +19,13 @@ use gate::{Reason, Step};
 use tokio::task::coop;
 use tokio::time::Instant;
 
+use super::buffers::{Buffer, LARGE};
 use super::claim::Claim;
 use super::gather::{Coming, FLOOD_MARK, Gathering};
-use super::read_ahead::{AheadFindings, ReadAhead};
 use super::sink::Sink;
 use super::sizing::Sizing;
-use crate::relay::buffers::{Buffer, LARGE};
-use crate::relay::handshake::HandshakeMemory;
+use crate::relay::quota::read_ahead::{AheadFindings, ReadAhead};
+use crate::relay::start::handshake::HandshakeMemory;
 use crate::services::memory::{
     Budget, BufferSizes, Memory, Permits, Pressure, ReceiverKind, TurnMemory,
 };

@@ -5,6 +5,7 @@
 //! | `pacer` | what the gate is shown, and what each step is charged |
 //! | `rates` | whether the next message may pass, and when |
 //! | `rate` | how one rate divides a charge between the shared allowance and the client's own debt |
+//! | `read_ahead` | how much is read behind a waiting message, and which frames overtake it |
 //! | `events` | which delays are logged |
 //!
 //! ```text
@@ -16,6 +17,7 @@ mod events;
 mod pacer;
 mod rate;
 mod rates;
+pub(super) mod read_ahead;
 
 pub(super) use self::pacer::Pacer;
 pub(super) use self::rate::Rate;

@@ -14,9 +14,10 @@ use tokio::time::Instant;
 use super::events::Events;
 use super::rate::Rate;
 use super::rates::{Overdraft, Rates};
+use super::read_ahead::{AheadFindings, ReadAhead};
 use crate::relay::Relay;
 use crate::relay::closing::{Closing, ClosingEvent};
-use crate::relay::forwarder::{AheadFindings, Awaited, GateInput, ReadAhead};
+use crate::relay::forwarder::{Awaited, GateInput};
 use crate::services::quotas::Nanos;
 use crate::services::telemetry::{QuotaEvent, Restraint};
 

@@ -11,8 +11,8 @@ use tokio::time::Instant;
 use tracing::Level;
 
 use crate::relay::closing::Closing;
-use crate::relay::directions::SIDES;
 use crate::relay::forwarder::Awaited;
+use crate::relay::pump::directions::SIDES;
 use crate::services::names::ConnectionFields;
 use crate::services::telemetry::Milestone;
 

@@ -16,8 +16,8 @@ use tokio::time::Instant;
 use self::drain::{Drain, DrainStep, Situation, result_wait};
 use self::pauses::Pauses;
 use super::closing::ClosingEvent;
-use super::parts::ConnectionParts;
-use super::timers::Deadline;
+use super::pump::parts::ConnectionParts;
+use super::pump::timers::Deadline;
 use crate::services::lifecycle::{BarrierMember, Enrolment, Lifecycle};
 use crate::transport::Socket;
 

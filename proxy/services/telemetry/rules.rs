@@ -17,7 +17,7 @@ use super::families::Families;
 use super::metrics::{OTHER, clamped};
 use crate::services::lock::lock;
 use crate::services::names::bounded;
-use crate::services::traffic::replay::{AssignedNote, Reassignment};
+use crate::services::traffic::sizes::replay::{AssignedNote, Reassignment};
 use crate::services::traffic::{DatedSize, RULE_PERIOD, RuleSizes};
 
 /// The series of the rules in force.

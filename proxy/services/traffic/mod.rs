@@ -3,57 +3,32 @@
 //! This is the one observer between a message and the `tools`. The relay feeds it from `relay/record`, and no
 //! verdict depends on it.
 //!
-//! The gate counts each message in a [`Meter`], and shows a few with their address. [`sampler`] chooses among these,
-//! and [`intake`] takes them to the tables. Each table keeps another part of the traffic when it is full:
+//! The gate counts each message in a [`Meter`], and shows a few with their address. `intake/sampler` chooses among these,
+//! and `intake` takes them to the tables. Each table keeps another part of the traffic when it is full:
 //!
 //! | table | keeps | for |
 //! | --- | --- | --- |
-//! | [`totals`] | the counts of all messages | the view of sizes, and what another default would refuse |
-//! | [`clients`] | the clients with the most bytes or messages | the view of clients |
-//! | [`users`] | the users with the largest messages, and those with the most bytes or messages | the view of users |
-//! | [`classes`] | the largest size for each user and address | the view of addresses, and `sizegate suggest` |
-//! | [`addresses`] | an estimate of the messages and bytes of the busiest addresses | the view of addresses |
-//! | [`latest`] | the latest refusals, and the largest messages of a day | the lists of single messages |
-//! | [`timeline`] | the totals and the busiest names of each slot | the view of the timeline |
-//! | [`logins`] | all connected clients and users, and the departed ones with the most logins | the views of clients and users |
-//! | [`loops`] | the client ids and IP addresses with brief connections | the problems about login loops |
-//! | [`problems`] | events that are not messages | the view of problems |
+//! | `figures/totals` | the counts of all messages | the view of sizes, and what another default would refuse |
+//! | `senders/clients` | the clients with the most bytes or messages | the view of clients |
+//! | `senders/users` | the users with the largest messages, and those with the most bytes or messages | the view of users |
+//! | `sizes/classes` | the largest size for each user and address | the view of addresses, and `sizegate suggest` |
+//! | `addresses` | an estimate of the messages and bytes of the busiest addresses | the view of addresses |
+//! | `sizes/messages` | the latest refusals, and the largest messages of a day | the lists of single messages |
+//! | `timeline` | the totals and the busiest names of each slot | the view of the timeline |
+//! | `senders/logins` | all connected clients and users, and the departed ones with the most logins | the views of clients and users |
+//! | `problems/loops` | the client ids and IP addresses with brief connections | the problems about login loops |
+//! | `problems` | events that are not messages | the view of problems |
 
-mod activity;
 mod addresses;
-mod class;
-mod classes;
-mod client_counters;
-mod clients;
-mod clock;
 mod compat;
-mod departed;
-mod earlier;
 mod figures;
-mod histogram;
-mod history;
 mod intake;
-mod latest;
-mod logins;
-mod loops;
-mod note;
-mod pace;
-mod peaks;
-mod problem_kind;
 mod problems;
-mod repeats;
-pub(crate) mod replay;
-mod row_history;
-mod rule_sizes;
-mod sampler;
-pub(crate) mod shape;
+mod senders;
+pub(crate) mod sizes;
 #[cfg(test)]
 pub(crate) mod tests;
 mod timeline;
-mod totals;
-mod user_counters;
-mod users;
-mod weight;
 
 use std::cell::LazyCell;
 use std::hash::{BuildHasher, RandomState};
@@ -65,51 +40,52 @@ use gate::policy::{AddressSyntax, Policy};
 use gate::{Direction, Limits, Meter, PeerClose, Side, VerdictKind};
 use tokio::time::Instant;
 
-pub(crate) use activity::Recent;
 pub(crate) use addresses::AddressLoad;
-pub(crate) use class::{SizeClass, is_sampled};
-pub(crate) use classes::{
+pub use figures::Latest;
+pub(crate) use figures::histogram::SizeHistogram;
+pub use figures::history::Sums;
+pub(crate) use figures::{ByDirection, Figures, Load, Loads, Tally};
+pub(crate) use intake::note::{COPY_FACTOR, Note, Route};
+pub(crate) use intake::sampler::{MAX_UNSAMPLED, RULE_PERIOD};
+pub(crate) use problems::kind::ProblemKind;
+pub(crate) use problems::loops::MAX_SHARERS;
+pub(crate) use problems::{MAX_COUNTED, MAX_OF_KIND, Outdated, ProblemReport};
+pub(crate) use senders::activity::Recent;
+pub use senders::clients::ClientSums;
+pub(crate) use senders::clients::{ClientRow, MOST_CLIENTS, Peers};
+pub(crate) use senders::logins::{LoginFigures, Returning};
+pub(crate) use senders::pace::Busiest;
+pub(crate) use senders::peaks::{Peak, Peaks, Sighting};
+pub(crate) use senders::users::{MAX_USERS, UserSums};
+pub(crate) use sizes::class::{SizeClass, is_sampled};
+pub(crate) use sizes::classes::{
     MIN_SUGGESTED, smallest_similar, unite, with_room, with_room_below_floor,
 };
-pub use clients::ClientSums;
-pub(crate) use clients::{ClientRow, MOST_CLIENTS, Peers};
-pub(crate) use earlier::{EarlierStarts, EarlierTables};
-pub use figures::Latest;
-pub(crate) use figures::{ByDirection, Figures, Load, Loads, Tally};
-pub(crate) use histogram::SizeHistogram;
-pub use history::Sums;
-pub(crate) use latest::MOST_MESSAGES;
-pub use latest::NotedMessage;
-pub(crate) use logins::{LoginFigures, Returning};
-pub(crate) use loops::MAX_SHARERS;
-pub(crate) use note::{COPY_FACTOR, Note, Route};
-pub(crate) use pace::Busiest;
-pub(crate) use peaks::{Peak, Peaks, Sighting};
-pub(crate) use problem_kind::ProblemKind;
-pub(crate) use problems::{MAX_COUNTED, MAX_OF_KIND, Outdated, ProblemReport};
-pub(crate) use rule_sizes::{DatedSize, MARKED, RuleSizes};
-pub(crate) use sampler::{MAX_UNSAMPLED, RULE_PERIOD};
+pub(crate) use sizes::earlier::{EarlierStarts, EarlierTables};
+pub(crate) use sizes::messages::MOST_MESSAGES;
+pub use sizes::messages::NotedMessage;
+pub(crate) use sizes::rule_sizes::{DatedSize, MARKED, RuleSizes};
 pub(crate) use timeline::{Party, Slot, TimelineCopy};
-pub(crate) use users::{MAX_USERS, UserSums};
 
 use addresses::{AddressLoads, AddressSampler};
-use classes::SizeClasses;
-use clients::{KnownCounters, ListedClients, Row};
-use clock::WallClock;
 use figures::SharedLoads;
-use histogram::plausible;
-use history::Period;
-use latest::{NotedMessages, Refusals};
-use logins::{Login, LoginTables, OpenConnection};
-use loops::{Departure, LoopDetector};
-use note::SampledMessage;
+use figures::histogram::plausible;
+use figures::history::Period;
+use figures::totals::Totals;
+use intake::note::SampledMessage;
+use intake::sampler::{Sampler, SharedSampling};
 use problems::ProblemList;
-use replay::Reassignment;
-use sampler::{Sampler, SharedSampling};
+use problems::loops::{Departure, LoopDetector};
+use senders::clients::{KnownCounters, ListedClients, Row};
+use senders::logins::{Login, LoginTables, OpenConnection};
+use senders::user_counters::UserCounters;
+use senders::users::ListedUsers;
+use sizes::classes::SizeClasses;
+use sizes::earlier;
+use sizes::messages::{NotedMessages, Refusals};
+use sizes::replay::{self, Reassignment};
+use timeline::clock::WallClock;
 use timeline::{Rankings, Reading, Timeline, Visit};
-use totals::Totals;
-use user_counters::UserCounters;
-use users::ListedUsers;
 
 use crate::services::lock::lock;
 use crate::services::names::ConnectionFields;

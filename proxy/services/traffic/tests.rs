@@ -7,8 +7,10 @@ use gate::policy::{AddressSyntax, Identity, Mode, OnOversize};
 use gate::policy::{ByteSize, Limit, Policy, PolicySpec, Verdict, limit_spec};
 use gate::{Direction, Histogram, Limits, Report, VerdictKind};
 
-use super::clients::MOST_CLIENTS;
-use super::sampler::{MAX_BUDGET, MAX_FOR_LIST, MAX_SMALL};
+use super::intake::sampler::{MAX_BUDGET, MAX_FOR_LIST, MAX_SMALL};
+use super::senders::clients::MOST_CLIENTS;
+use super::senders::users;
+use super::sizes::classes;
 use super::*;
 
 const MINUTE: u64 = 60;

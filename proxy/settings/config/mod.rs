@@ -29,7 +29,7 @@ pub(crate) use listener::{ListenerConfig, client_cost};
 pub use problem::{Problem, Problems};
 pub(crate) use report::Declaration;
 pub use tls::UpstreamTls;
-pub(crate) use tls_files::TlsFiles;
+pub(crate) use tls_files::{Expiry, TlsFiles, soon_from};
 pub(crate) use upstreams::blind_to_certificates;
 pub(crate) use warnings::Warning;
 

@@ -12,9 +12,9 @@ use super::no_socket as socket;
 use super::socket;
 use crate::settings::cli::EarlyExit;
 use crate::settings::cli::subcommands::{stray_argument, wanted_address};
-use crate::tools::shared::collect::Suggestion;
-use crate::tools::shared::marks::with_marks;
-use crate::tools::shared::report::FullReport;
+use crate::tools::report::FullReport;
+use crate::tools::report::collect::Suggestion;
+use crate::tools::report::marks::with_marks;
 use crate::tools::snapshot::{self, Snapshots};
 
 /// A running sizegate.

@@ -11,10 +11,10 @@ use crate::services::Services;
 use crate::services::brokers::{RepeatedCut, RuleUse};
 use crate::services::names::without_signatures;
 use crate::services::traffic::ProblemReport;
-use crate::tools::shared::collect::{Suggestion, full_report};
+use crate::tools::report::collect::{Suggestion, full_report};
+use crate::tools::report::observed::{Observed, Oversized};
+use crate::tools::report::{FullReport, RuleReport, VolumeReport};
 use crate::tools::shared::draft::size_text;
-use crate::tools::shared::observed::{Observed, Oversized};
-use crate::tools::shared::report::{FullReport, RuleReport, VolumeReport};
 use crate::tools::shared::state_caveats;
 use crate::tools::snapshot;
 

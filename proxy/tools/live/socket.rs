@@ -17,7 +17,7 @@ use tracing::warn;
 
 use super::facts::{Facts, Question};
 use crate::tools::Site;
-use crate::tools::shared::collect::Suggestion;
+use crate::tools::report::collect::Suggestion;
 
 /// Opens the socket of the sizegate whose first listener has this address.
 pub fn bind(listen: &str) -> io::Result<UnixListener> {

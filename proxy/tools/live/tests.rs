@@ -1,5 +1,5 @@
-use crate::tools::shared::collect::Suggestion;
-use crate::tools::shared::report::FullReport;
+use crate::tools::report::FullReport;
+use crate::tools::report::collect::Suggestion;
 use crate::tools::top::tests::facts;
 
 #[tokio::test]

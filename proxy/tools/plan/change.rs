@@ -8,7 +8,7 @@ use gate::Direction;
 use gate::policy::{Limit, Rule, Selector};
 
 use crate::services::names::without_signatures;
-use crate::services::traffic::replay::Judge;
+use crate::services::traffic::sizes::replay::Judge;
 use crate::services::traffic::{ByDirection, Note};
 use crate::settings::cli::{self, EarlyExit, Invocation};
 use crate::settings::config::limits::{SEND_LIMITS, policy_spec};

@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::change::Change;
 use crate::services::names::ClientKey;
 use crate::services::traffic::{ClientRow, MOST_CLIENTS};
-use crate::tools::shared::observed::Observed;
+use crate::tools::report::observed::Observed;
 
 /// A client that may log in today, and would be denied.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]

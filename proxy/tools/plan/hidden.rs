@@ -16,9 +16,9 @@ use gate::policy::{AddressPattern, AddressSyntax, Identity, Limit, Rule, Selecto
 use gate::{Direction, VerdictKind};
 
 use super::change::{Change, CompiledLimits};
-use crate::services::traffic::shape::{is_unsafe, shape};
+use crate::services::traffic::sizes::shape::{is_unsafe, shape};
 use crate::services::traffic::{MAX_UNSAMPLED, MOST_CLIENTS, Note, Peak, SizeClass, is_sampled};
-use crate::tools::shared::observed::Observed;
+use crate::tools::report::observed::Observed;
 
 /// The messages of one process in one direction.
 pub(super) struct HiddenMessages<'a> {

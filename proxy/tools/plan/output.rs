@@ -6,8 +6,8 @@ use unicode_width::UnicodeWidthStr;
 
 use super::forecast::{Forecast, Row, Verdict};
 use crate::settings::cli::counted;
+use crate::tools::report::marks::NO_USER;
 use crate::tools::shared::draft::size_text;
-use crate::tools::shared::marks::NO_USER;
 use crate::tools::shared::text::{
     Heading, TitledTable, age, bytes, padded, printable, window_text,
 };

@@ -4,10 +4,10 @@ use std::time::Duration;
 use proptest::prelude::*;
 
 use super::*;
-use crate::tools::shared::collect::Suggestion;
+use crate::tools::report::collect::Suggestion;
 use crate::tools::snapshot::tests::Node;
 use crate::tools::snapshot::{Process, Snapshots};
-use crate::tools::test_site::TestSite;
+use crate::tools::tests::site::TestSite;
 
 fn with_forecast<T>(node: &Node, file: &str, read: impl FnOnce(&Forecast<'_>) -> T) -> T {
     let processes = Snapshots::of_answer(&node.0.snapshot())

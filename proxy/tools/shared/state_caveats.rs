@@ -5,8 +5,8 @@
 
 use gate::policy::Policy;
 
-use super::observed::Observed;
 use crate::services::traffic::ProblemKind;
+use crate::tools::report::observed::Observed;
 
 /// All caveats, for a node with this policy in force.
 pub(crate) fn all(observed: &Observed, policy: &Policy) -> Vec<String> {

@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
-use super::report::SourceReport;
 use crate::settings::cli::counted;
+use crate::tools::report::SourceReport;
 
 /// The seconds of the node that has watched longest, in all its starts together.
 pub(crate) fn longest<'a>(sources: impl Iterator<Item = &'a SourceReport>) -> Option<u64> {

@@ -20,8 +20,8 @@ use crate::services::traffic::{
     MAX_SHARERS, Note, NotedMessage, Peaks, ProblemReport, RuleSizes, Sighting, SizeClass, Sums,
     Tally, UserSums,
 };
-use crate::tools::shared::observed::{Observed, Oversized};
-use crate::tools::shared::report::{RuleReport, VolumeReport};
+use crate::tools::report::observed::{Observed, Oversized};
+use crate::tools::report::{RuleReport, VolumeReport};
 
 /// What the other snapshots and the clock add to one snapshot.
 pub(super) struct Loader<'a> {

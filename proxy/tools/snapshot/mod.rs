@@ -33,8 +33,8 @@ pub(crate) use self::restore::{restore, sizes_of};
 pub(crate) use self::store::write;
 pub(crate) use self::union::{NodeLimits, Process};
 use crate::settings::cli::EarlyExit;
-use crate::tools::shared::collect::{Suggestion, full_report};
-use crate::tools::shared::report::FullReport;
+use crate::tools::report::FullReport;
+use crate::tools::report::collect::{Suggestion, full_report};
 use crate::tools::shared::text::printable;
 
 /// A snapshot, and the name of its file.

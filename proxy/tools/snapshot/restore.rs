@@ -17,10 +17,10 @@ use super::load::{Loader, text};
 use super::{parse, store};
 use crate::services::Services;
 use crate::services::names::without_signatures;
-use crate::services::traffic::replay::Reassignment;
+use crate::services::traffic::sizes::replay::Reassignment;
 use crate::services::traffic::{DatedSize, EarlierStarts, EarlierTables, Route, SizeClass};
 use crate::settings::config::limits_file::{line_of, settings_of};
-use crate::tools::shared::observed::Observed;
+use crate::tools::report::observed::Observed;
 use crate::tools::shared::state_caveats::is_lasting;
 
 /// What a snapshot has added.

@@ -16,8 +16,8 @@ use crate::services::traffic::{
     Figures, Latest, Note, NotedMessage, Peaks, ProblemReport, SizeClass, Sums, Tally,
 };
 use crate::settings::config::differs_on_disk;
-use crate::tools::shared::observed::Observed;
-use crate::tools::shared::report::{RuleReport, VolumeReport};
+use crate::tools::report::observed::Observed;
+use crate::tools::report::{RuleReport, VolumeReport};
 
 /// The snapshot of the process with this id.
 pub(crate) fn write(observed: &Observed, policy: &Policy, process: u64) -> String {

@@ -21,8 +21,8 @@ use crate::services::traffic::{
     self, Busiest, ClientRow, Figures, ProblemReport, Sums, Tally, UserSums,
 };
 use crate::settings::config::limits_file::settings_of;
-use crate::tools::shared::observed::{Observed, UNDATED};
-use crate::tools::shared::report::{RuleReport, SourceReport, VolumeReport};
+use crate::tools::report::observed::{Observed, UNDATED};
+use crate::tools::report::{RuleReport, SourceReport, VolumeReport};
 use crate::tools::shared::state_caveats;
 use crate::tools::shared::text::printable;
 

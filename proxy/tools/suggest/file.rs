@@ -12,7 +12,7 @@ use super::outliers::is_large;
 use super::proposals::{Change, Exception, Proposal, proposals};
 use super::revision::{Revision, Target};
 use super::summary::{summary, tightening};
-use crate::services::traffic::replay::Judge;
+use crate::services::traffic::sizes::replay::Judge;
 use crate::services::traffic::{
     COPY_FACTOR, ClientSums, Note, ProblemKind, ProblemReport, SizeClass, with_room,
 };

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::services::traffic::shape::{has_name, shape, words};
+use crate::services::traffic::sizes::shape::{has_name, shape, words};
 use crate::services::traffic::{MIN_SUGGESTED, Note, SizeClass, with_room};
 
 /// The classes of one pattern without those of its outliers.

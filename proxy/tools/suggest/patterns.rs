@@ -13,7 +13,7 @@ use std::collections::{BTreeSet, HashMap};
 use gate::policy::AddressSyntax;
 
 use super::outliers::{is_large, senders};
-use crate::services::traffic::shape::{UNSAFE, has_name, shape, words};
+use crate::services::traffic::sizes::shape::{UNSAFE, has_name, shape, words};
 use crate::services::traffic::{Note, SizeClass};
 
 /// The pattern of each class. It is empty if nothing in the address will last.

@@ -10,7 +10,7 @@ use gate::policy::{AddressSyntax, Selector};
 
 use super::outliers::{FAR, MIN_OUTLIER, is_large, is_lone, senders};
 use crate::services::traffic::SizeClass;
-use crate::services::traffic::shape::{UNSAFE, is_unsafe, stem, words};
+use crate::services::traffic::sizes::shape::{UNSAFE, is_unsafe, stem, words};
 
 /// The selectors of a rule, from the highest rank to the lowest. Without any, the default is meant.
 pub(super) type Selectors = Vec<Selector>;

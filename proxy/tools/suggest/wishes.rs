@@ -18,7 +18,7 @@ use super::observations::Observation;
 use super::outliers::{is_large, is_lone, usual};
 use super::selectors::{self, Selectors};
 use crate::services::traffic::SizeClass;
-use crate::services::traffic::shape::stem;
+use crate::services::traffic::sizes::shape::stem;
 
 /// An observation that the revision is to permit.
 pub(super) struct Wish {

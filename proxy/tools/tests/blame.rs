@@ -3,13 +3,13 @@
 use gate::Direction::{self, ToBroker};
 use serde_json::json;
 
+use super::site::TestSite;
 use crate::services::names::ConnectionFields;
 use crate::services::traffic::tests::fields_of;
 use crate::services::traffic::{MAX_OF_KIND, ProblemKind};
-use crate::tools::shared::collect::Suggestion;
-use crate::tools::shared::report::GroupReport;
+use crate::tools::report::GroupReport;
+use crate::tools::report::collect::Suggestion;
 use crate::tools::snapshot::Snapshots;
-use crate::tools::test_site::TestSite;
 use crate::tools::top::once::everything;
 use crate::tools::top::screen::tests::{Desk, expect};
 

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use gate::Direction::ToBroker;
 
 use super::random_sites::Dice;
+use super::site::TestSite;
 use crate::services::traffic::Load;
-use crate::tools::test_site::TestSite;
 use crate::tools::top::once::everything;
 use crate::tools::top::screen::tests::{Desk, expect};
 

@@ -8,10 +8,10 @@ use gate::Direction::ToBroker;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
+use super::site::{TestSite, on_paused_clock};
 use crate::services::traffic::Load;
-use crate::tools::shared::report::{FullReport, GroupReport};
-use crate::tools::shared::timeline::BusyReport;
-use crate::tools::test_site::{TestSite, on_paused_clock};
+use crate::tools::report::timeline::BusyReport;
+use crate::tools::report::{FullReport, GroupReport};
 
 /// The vhost, the user and the client id.
 type Names = [String; 3];

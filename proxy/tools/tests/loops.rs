@@ -7,7 +7,7 @@ use gate::policy::AddressSyntax;
 
 use super::blame::both_print;
 use super::random_sites::Dice;
-use crate::tools::test_site::TestSite;
+use super::site::TestSite;
 use crate::tools::top::screen::tests::Desk;
 
 const BRIEF: Duration = Duration::from_secs(1);

@@ -8,6 +8,7 @@ mod loops;
 mod mixed_sites;
 mod random_sites;
 mod restarts;
+pub(crate) mod site;
 mod times;
 
 use std::collections::HashMap;
@@ -20,7 +21,7 @@ use gate::{Direction, Limits, VerdictKind};
 use tokio::time::Instant;
 
 use super::plan::tests::planned;
-use super::shared::collect::Suggestion;
+use super::report::collect::Suggestion;
 use super::snapshot::Snapshots;
 use super::snapshot::tests::Node;
 use super::top::once::everything;

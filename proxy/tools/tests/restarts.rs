@@ -6,7 +6,7 @@ use super::cases::has;
 use super::random_sites::Dice;
 use super::*;
 use crate::services::traffic::ProblemKind;
-use crate::tools::shared::report::FullReport;
+use crate::tools::report::FullReport;
 use crate::tools::snapshot::restore;
 
 const FIRST_LIMIT: &str = "--max-message-size 1Mi";

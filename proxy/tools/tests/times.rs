@@ -1,6 +1,6 @@
 //! The views say when something happened, and which time their figures cover.
 
-use crate::tools::test_site::TestSite;
+use super::site::TestSite;
 use crate::tools::top::once::everything;
 use crate::tools::top::screen::tests::{Desk, expect};
 

@@ -1,4 +1,4 @@
-//! Compares a filter with the terms that [`search`](crate::tools::shared::search) has given to each row.
+//! Compares a filter with the terms that [`search`](crate::tools::report::search) has given to each row.
 //!
 //! `page/terms.js` does that in a browser, and `tests/page/filter.mjs` runs one table of cases against both.
 
@@ -7,10 +7,10 @@ use std::net::IpAddr;
 use gate::Direction;
 use ipnet::IpNet;
 
-use crate::tools::shared::attention::Attention;
-use crate::tools::shared::report::{AddressReport, FullReport, GroupReport, OtherRefusal};
-use crate::tools::shared::search::{FoundBy, selectors, split_selector};
-use crate::tools::shared::timeline::{BusyLists, BusyReport};
+use crate::tools::report::attention::Attention;
+use crate::tools::report::search::{FoundBy, selectors, split_selector};
+use crate::tools::report::timeline::{BusyLists, BusyReport};
+use crate::tools::report::{AddressReport, FullReport, GroupReport, OtherRefusal};
 
 /// A filter, applied to one report. An empty one keeps all rows.
 #[derive(Debug)]

@@ -24,8 +24,8 @@ use crate::settings::cli::EarlyExit;
 use crate::settings::cli::subcommands::{TopArgs, parse, refuse_address_beside_snapshots};
 use crate::tools::live::ask::Instance;
 use crate::tools::live::facts::Question;
-use crate::tools::shared::collect::Suggestion;
-use crate::tools::shared::report::FullReport;
+use crate::tools::report::FullReport;
+use crate::tools::report::collect::Suggestion;
 use crate::tools::snapshot::Snapshots;
 
 /// Runs `sizegate top` with the words after `top`.

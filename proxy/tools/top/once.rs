@@ -9,8 +9,8 @@ use super::columns::{
 use super::filter::Filter;
 use super::query::{Query, Sort};
 use super::tables::{Listing, Output, Row, Scope, headline, limits, problems, timeline, traffic};
-use crate::tools::shared::marks::WITHHELD;
-use crate::tools::shared::report::FullReport;
+use crate::tools::report::FullReport;
+use crate::tools::report::marks::WITHHELD;
 use crate::tools::shared::text::{Heading, TitledTable, age, printable};
 
 pub(crate) fn everything(full: &FullReport, filter: &str) -> Vec<String> {

@@ -3,7 +3,7 @@
 use gate::Direction;
 
 use crate::services::traffic::{Latest, Load};
-use crate::tools::shared::report::SPAN_SECONDS;
+use crate::tools::report::SPAN_SECONDS;
 
 #[derive(Clone, Debug)]
 pub(super) struct Query {

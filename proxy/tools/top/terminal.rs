@@ -33,8 +33,8 @@ use signal_hook::low_level::emulate_default_handler;
 use super::keys::{KeyDecoder, Typed};
 use super::screen::Screen;
 use crate::tools::live::ask::Instance;
-use crate::tools::shared::collect::Suggestion;
-use crate::tools::shared::report::FullReport;
+use crate::tools::report::FullReport;
+use crate::tools::report::collect::Suggestion;
 
 enum Input {
     Typed(Vec<Typed>),

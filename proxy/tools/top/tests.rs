@@ -8,10 +8,10 @@ use crate::services::traffic::ProblemKind;
 use crate::services::traffic::tests::{fields_of, unlimited};
 use crate::telemetry::Metrics;
 use crate::tools::live::facts::Facts;
-use crate::tools::shared::collect::Suggestion;
+use crate::tools::report::collect::Suggestion;
 use crate::tools::shared::draft::size_text as limit;
 use crate::tools::shared::text::{bytes, exact_limit};
-use crate::tools::test_site::TestSite;
+use crate::tools::tests::site::TestSite;
 
 pub(crate) fn facts(listen: &str) -> Facts {
     let settings = gate::internal::SharedSettings::new(Settings::new(unlimited()));

@@ -9,9 +9,8 @@ use gate::internal::provenance;
 use gate::policy::Policy;
 
 use super::{Check, Topic};
-use crate::process::expiry::Expiry;
 use crate::settings::cli::Invocation;
-use crate::settings::config::{TlsFiles, limits_file};
+use crate::settings::config::{Expiry, TlsFiles, limits_file};
 
 /// A finding if the limits file is not in force.
 pub(super) fn check_limits(line: Option<&Invocation>, policy: &Policy) -> Option<Check> {

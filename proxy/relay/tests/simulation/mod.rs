@@ -3,49 +3,27 @@
 //! A seed chooses the scene and replays it exactly. `SEEDS=17..18 cargo test --lib simulation` plays one, and
 //! `SEEDS=0..100000` many.
 //!
-//! `seeds` chooses a `scene`. `play` runs it with two `actor`s, whose `speakers` talk over the `network`, until the
-//! `director` ends it. Then the `laws` judge the result, and `coverage` checks that each of them has applied often.
-//! `one_socket` has the law that compares each kind of end with a connection without sizegate.
+//! In the `world`, `seeds` chooses a `scene`. `play` runs it with two `actor`s, whose `speakers` talk over the `network`,
+//! until the `director` ends it. Then the `laws` judge the result. Among the `cases`, `one_socket` compares each kind of
+//! end with a connection without sizegate.
 
-mod actor;
-mod coverage;
-mod dial;
-mod dice;
-mod director;
-mod fates;
-mod figures;
-mod gathering;
-mod holds;
+mod cases;
 mod laws;
-mod line;
-mod network;
-mod one_socket;
-mod permits;
-mod play;
-mod scene;
-mod seeds;
-mod shared_queue;
-mod shortage;
-mod slow_broker;
-mod speakers;
-mod stream;
-mod takeover;
-mod transcript;
-mod transports;
-mod unseen_loss;
+mod world;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use gate::policy::Mode;
 
-use self::coverage::Coverage;
+use self::laws::coverage::Coverage;
 use self::laws::observing::Seen;
 use self::laws::{admission, ends, losses, messages, observing, rates};
-use self::play::{Played, play};
-use self::scene::Scene;
-use self::shortage::PlannedShortage;
-pub(super) use self::stream::{TestStream, WRITES};
+use self::world::play::{Played, play};
+use self::world::scene::Scene;
+use self::world::shortage::PlannedShortage;
+pub(super) use self::world::stream::{TestStream, WRITES};
+use self::world::{seeds, transcript};
 
 #[test]
 fn every_seed_keeps_the_laws() {

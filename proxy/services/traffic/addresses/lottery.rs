@@ -20,7 +20,7 @@ use gate::{Meter, VerdictKind};
 
 use super::{MESSAGE, SharedLoad};
 use crate::services::traffic::Load;
-use crate::services::traffic::histogram::plausible;
+use crate::services::traffic::figures::histogram::plausible;
 
 /// The state of one connection.
 #[derive(Debug)]
@@ -230,7 +230,7 @@ impl SiteVolume {
     }
 }
 
-/// The [`sampler`](crate::services::traffic::sampler) asks for each message from this size on.
+/// The [`sampler`](crate::services::traffic::intake::sampler) asks for each message from this size on.
 const ALWAYS_SHOWN: u32 = Meter::MAX_UNNOTED as u32 + 1;
 /// Each message has at least the chance that it would have in a sample of this size from the hour so far. A tenth of
 /// the traffic then has a standard error of 10 %.

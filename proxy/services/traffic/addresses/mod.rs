@@ -2,7 +2,7 @@
 //!
 //! The [`lottery`] draws the messages. Each is added to the counter of its address, without a lock or an allocation. Only
 //! an address without a counter is noted, after the turn. Its hash chooses a bucket of [`BUCKET_ROWS`], in which it
-//! replaces the [`lightest`] row and inherits that one's weight, as a client does in [`clients`](super::clients). So a
+//! replaces the [`lightest`] row and inherits that one's weight, as a client does in [`clients`](super::senders::clients). So a
 //! busy address keeps its row among any number of rare ones.
 
 mod lottery;
@@ -16,9 +16,9 @@ use std::sync::{Arc, Mutex};
 use gate::internal::JudgedMessage;
 
 use self::lottery::{Lottery, SiteVolume};
-use super::history::{History, Period};
-use super::note::SampledMessage;
-use super::weight::{Weight, lightest};
+use super::figures::history::{History, Period};
+use super::intake::note::SampledMessage;
+use super::senders::weight::{Weight, lightest};
 use super::{Load, Note, lock};
 use crate::services::names::{ConnectionFields, LONGEST};
 

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use gate::Direction;
 
 use crate::services::names::{ClientKey, MARK};
-use crate::services::traffic::history::Period;
+use crate::services::traffic::figures::history::Period;
 use crate::services::traffic::{ByDirection, Latest, Load, Loads};
 
 /// The [`BUSIEST`] by bytes and those by messages, the most bytes first.

@@ -1,10 +1,11 @@
 //! The traffic in each minute of the last hour, and in each 20 minutes of the last day, in about 1 MiB.
 //!
 //! Slots begin with the minutes of the clock, so the first one is shorter. Their totals are differences of the metrics,
-//! so they are exact. Their names come from the rows of [`clients`](super::clients) and [`users`](super::users), and from the [`visitors`].
+//! so they are exact. Their names come from the rows of [`clients`](super::senders::clients) and [`users`](super::senders::users), and from the [`visitors`].
 //! A refused message does not load its receiver, so names and rates count only forwarded ones.
 
 mod busy;
+pub(super) mod clock;
 #[cfg(test)]
 mod tests;
 mod visitors;
@@ -16,9 +17,9 @@ pub(super) use busy::{Displaced, Ranked};
 pub(crate) use busy::{Party, Ranking};
 pub(super) use visitors::{Visit, Visitors};
 
-use super::activity::LastSeconds;
-use super::clock::WallClock;
-use super::history::{Period, Sums};
+use self::clock::WallClock;
+use super::figures::history::{Period, Sums};
+use super::senders::activity::LastSeconds;
 use super::{ByDirection, Latest, Loads, Tally};
 
 #[derive(Debug, Default)]

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::services::names::ClientKey;
 use crate::services::traffic::{Load, MOST_CLIENTS};
-use crate::tools::test_site::{TestSite, on_paused_clock};
+use crate::tools::tests::site::{TestSite, on_paused_clock};
 
 /// One entry of the plain list.
 struct Message {

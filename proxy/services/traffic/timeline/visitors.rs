@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 use super::{Displaced, Party, Ranked};
 use crate::services::lock::lock;
 use crate::services::traffic::figures::SharedLoads;
-use crate::services::traffic::history::Period;
+use crate::services::traffic::figures::history::Period;
 use crate::services::traffic::{Load, Loads};
 
 /// What the current slots know of the clients without a row.

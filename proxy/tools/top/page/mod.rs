@@ -19,7 +19,7 @@ use tokio::net::TcpListener;
 
 use crate::sockets::admin::http::{self, found, method_not_allowed, text};
 use crate::tools::live::facts::{Facts, Question};
-use crate::tools::shared::collect::Suggestion;
+use crate::tools::report::collect::Suggestion;
 
 /// Serves the page until the task ends.
 pub(crate) async fn serve_facts(listener: TcpListener, facts: Facts) {

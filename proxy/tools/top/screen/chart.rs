@@ -7,8 +7,8 @@ use ratatui::style::Stylize;
 use ratatui::text::Line;
 use ratatui::widgets::{RenderDirection, Sparkline, Widget};
 
+use crate::tools::report::timeline::SlotReport;
 use crate::tools::shared::text::printable;
-use crate::tools::shared::timeline::SlotReport;
 use crate::tools::top::query::Span;
 use crate::tools::top::tables::timeline::{ago, leader};
 use crate::tools::top::tables::{Scope, byte_rate, message_rate};

@@ -1,7 +1,7 @@
 //! The text behind `?`.
 
 use super::sheet::Sheet;
-use crate::tools::shared::report::FullReport;
+use crate::tools::report::FullReport;
 use crate::tools::shared::text::age;
 use crate::tools::top::columns::{ON_SCREEN, legend};
 

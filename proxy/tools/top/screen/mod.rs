@@ -34,7 +34,7 @@ use ratatui::widgets::Widget;
 use self::controls::Controls;
 use super::filter::Filter;
 use super::tables::{Output, Scope, Tone};
-use crate::tools::shared::report::FullReport;
+use crate::tools::report::FullReport;
 
 #[derive(Debug)]
 pub(super) struct Screen {

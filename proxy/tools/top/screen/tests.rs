@@ -8,8 +8,8 @@ use unicode_width::UnicodeWidthStr;
 
 use super::*;
 use crate::services::traffic::ProblemKind;
-use crate::tools::shared::marks::with_marks;
-use crate::tools::test_site::{TestSite, on_paused_clock};
+use crate::tools::report::marks::with_marks;
+use crate::tools::tests::site::{TestSite, on_paused_clock};
 use crate::tools::top::once::everything;
 
 /// A screen in a terminal of some size.

@@ -11,8 +11,8 @@ use super::details::details;
 use super::grid::{Grid, HEAD_LINES};
 use super::help::help;
 use super::sheet::Sheet;
-use crate::tools::shared::marks::WITHHELD;
-use crate::tools::shared::timeline::SlotReport;
+use crate::tools::report::marks::WITHHELD;
+use crate::tools::report::timeline::SlotReport;
 use crate::tools::top::tables::{Listing, Scope, Subject, limits, problems, timeline, traffic};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,7 +4,7 @@ use gate::Direction;
 
 use super::{Listing, Row, Scope, Subject, Tone, dated};
 use crate::settings::cli::counted;
-use crate::tools::shared::report::RuleReport;
+use crate::tools::report::RuleReport;
 use crate::tools::shared::text::{age, bytes, count};
 use crate::tools::top::columns::*;
 use crate::tools::top::query::Span;

@@ -15,14 +15,14 @@ use super::filter::Filter;
 use super::query::{Query, Span};
 use crate::services::traffic::ProblemKind;
 use crate::settings::cli::counted;
-use crate::tools::shared::attention::Attention;
-use crate::tools::shared::draft::size_text;
-use crate::tools::shared::marks::NO_USER;
-use crate::tools::shared::report::{
+use crate::tools::report::attention::Attention;
+use crate::tools::report::marks::NO_USER;
+use crate::tools::report::timeline::SlotReport;
+use crate::tools::report::{
     AddressReport, ClientName, FullReport, GroupReport, MessageReport, RuleReport,
 };
+use crate::tools::shared::draft::size_text;
 use crate::tools::shared::text::{Heading, age, bytes, count, exact_limit, notable_age, printable};
-use crate::tools::shared::timeline::SlotReport;
 
 #[derive(Debug, Default)]
 pub(crate) struct Listing<'a> {

@@ -2,9 +2,9 @@
 
 use super::{Listing, Row, Scope, Subject, Tone};
 use crate::services::traffic::{Outdated, ProblemReport};
-use crate::tools::shared::attention::{Concern, Severity};
-use crate::tools::shared::recency::Recency;
-use crate::tools::shared::report::OversizedReport;
+use crate::tools::report::OversizedReport;
+use crate::tools::report::attention::{Concern, Severity};
+use crate::tools::report::recency::Recency;
 use crate::tools::shared::text::{
     age, bytes, client_count, count, with_backlog, with_hint, with_mark,
 };

@@ -5,9 +5,9 @@ use std::cmp::Reverse;
 use gate::Direction;
 
 use super::{Listing, Row, Scope, Subject, Tone, bound, byte_rate, message_rate, time_of_day};
-use crate::tools::shared::marks::NO_USER;
+use crate::tools::report::marks::NO_USER;
+use crate::tools::report::timeline::{BusyLists, BusyReport, SlotReport};
 use crate::tools::shared::text::count;
-use crate::tools::shared::timeline::{BusyLists, BusyReport, SlotReport};
 use crate::tools::top::columns::*;
 use crate::tools::top::query::Measure;
 

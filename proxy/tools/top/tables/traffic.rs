@@ -9,7 +9,7 @@ use super::{
     share,
 };
 use crate::settings::cli::counted;
-use crate::tools::shared::report::{AddressReport, Count, GroupReport};
+use crate::tools::report::{AddressReport, Count, GroupReport};
 use crate::tools::shared::text::{Heading, bytes, count};
 use crate::tools::top::columns::*;
 use crate::tools::top::query::{Measure, Sort, Span};

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use super::super::play::Played;
-use super::super::scene::{Dial, MAX_HOLD, SceneEnd};
 use super::SLACK;
-use crate::relay::dial::REDIAL;
+use crate::relay::start::dial::REDIAL;
+use crate::relay::tests::simulation::world::play::Played;
+use crate::relay::tests::simulation::world::scene::{Dial, MAX_HOLD, SceneEnd};
 
 pub(in super::super) fn a_client_waits_as_long_as_its_rules_and_its_broker_demand(
     played: &Played<'_>,

@@ -1,10 +1,10 @@
 //! Laws for the end of a connection: how soon each peer learns of it, and what is left afterwards.
 
 use super::super::super::LINGER;
-use super::super::network::TCP_TIMEOUT;
-use super::super::play::Played;
-use super::super::scene::SceneEnd;
 use super::SLACK;
+use crate::relay::tests::simulation::world::network::TCP_TIMEOUT;
+use crate::relay::tests::simulation::world::play::Played;
+use crate::relay::tests::simulation::world::scene::SceneEnd;
 
 /// The times are those in the manual.
 pub(in super::super) fn the_end_of_one_peer_soon_reaches_the_other(played: &Played<'_>) {

@@ -1,10 +1,10 @@
 //! Laws for messages that do not arrive although they are permitted: each leaves a trace of its size.
 
-use super::super::fates::Fates;
-use super::super::play::Played;
-use super::super::scene::SceneEnd::*;
-use super::super::scene::Transport;
 use super::SLACK;
+use super::fates::Fates;
+use crate::relay::tests::simulation::world::play::Played;
+use crate::relay::tests::simulation::world::scene::SceneEnd::*;
+use crate::relay::tests::simulation::world::scene::Transport;
 
 /// A peer that stays and reads gets every permitted message that has reached sizegate whole.
 pub(in super::super) fn no_message_is_lost_in_silence(played: &Played<'_>) {

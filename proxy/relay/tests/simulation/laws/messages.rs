@@ -2,10 +2,10 @@
 
 use gate::policy::Mode;
 
-use super::super::fates::Fates;
-use super::super::play::Played;
-use super::super::scene::SceneEnd::*;
-use super::super::scene::{Splicing, Transport};
+use super::fates::Fates;
+use crate::relay::tests::simulation::world::play::Played;
+use crate::relay::tests::simulation::world::scene::SceneEnd::*;
+use crate::relay::tests::simulation::world::scene::{Splicing, Transport};
 
 pub(in super::super) fn only_permitted_messages_arrive_once_and_in_order(played: &Played<'_>) {
     let scene = played.scene;

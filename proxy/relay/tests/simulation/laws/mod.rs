@@ -4,7 +4,10 @@
 //! are checked at every step.
 
 pub(super) mod admission;
+pub(super) mod coverage;
 pub(super) mod ends;
+pub(super) mod fates;
+pub(super) mod figures;
 pub(super) mod losses;
 pub(super) mod messages;
 pub(super) mod observing;

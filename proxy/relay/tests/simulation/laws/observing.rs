@@ -2,10 +2,10 @@
 
 use tokio::time::Instant;
 
-use super::super::play::Played;
-use super::super::scene::SceneEnd::*;
-use super::super::scene::Transport;
 use super::SLACK;
+use crate::relay::tests::simulation::world::play::Played;
+use crate::relay::tests::simulation::world::scene::SceneEnd::*;
+use crate::relay::tests::simulation::world::scene::Transport;
 
 /// What the peers have seen of a connection.
 #[derive(PartialEq)]

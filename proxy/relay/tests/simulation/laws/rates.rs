@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use gate::policy::{Mode, QuotaKind};
 
-use super::super::play::Played;
-use super::super::scene::SceneEnd;
 use super::SLACK;
+use crate::relay::tests::simulation::world::play::Played;
+use crate::relay::tests::simulation::world::scene::SceneEnd;
 
 pub(in super::super) fn a_rate_is_kept_while_its_client_stays(played: &Played<'_>) {
     let scene = played.scene;

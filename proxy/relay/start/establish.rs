@@ -1,0 +1,95 @@
+//! Runs a new connection until its broker has answered, and dials that broker when the first bytes need it.
+
+use gate::{Ending, Reason, Side};
+use tokio::time::Instant;
+use tracing::warn;
+
+use super::dial::{BrokerConnection, Dial, broker_lost, record_failure};
+use crate::relay::Relay;
+use crate::relay::pump::{Pump, PumpEvent};
+use crate::services::telemetry::Milestone;
+use crate::sockets::upstream::ConnectError;
+use crate::transport::Socket;
+
+use super::StartedRelay;
+use super::takeover::drain_grace;
+
+/// Carries bytes between a client and its broker until the broker has answered; `None` if the connection ended.
+pub(in crate::relay) async fn establish<S: Socket>(
+    shared: &Relay,
+    started: StartedRelay<'_, S>,
+    broker: &str,
+) -> Option<Box<Pump<S>>> {
+    let mut pump = started.pump;
+    let mut dial = started.dial;
+    let mut dialled = started.dialled;
+
+    loop {
+        let result = match dialled.take() {
+            Some(result) => *result,
+            None => match (pump.run().await, dial.take()) {
+                (PumpEvent::Over, _) => break,
+                (PumpEvent::Established, _) => return Some(pump),
+                (PumpEvent::NeedsBroker, Some(dial)) => {
+                    let Some(result) = connect(shared, &mut pump, dial, broker).await else {
+                        pump.end_without_broker(Ending::ours(Reason::Drain));
+                        continue;
+                    };
+                    result
+                }
+                (PumpEvent::NeedsBroker, None) => unreachable!("a broker is dialled once"),
+                (PumpEvent::TlsRefused(fault), _) => Err(broker_lost(shared, fault)),
+            },
+        };
+
+        match result {
+            Ok(dialled) => {
+                pump.attach(dialled);
+                pump.reached(Milestone::Dialled(&broker));
+            }
+            Err(error) => {
+                let (connection, peer) = pump.client();
+                record_failure(shared, broker, &error);
+                let reason = error.reason();
+                match &error {
+                    ConnectError::Unreachable(cause) if error.lacks_ports() => {
+                        warn!(connection, %peer, %broker, error = %cause, "local ports exhausted");
+                    }
+                    _ => warn!(connection, %peer, %broker, reason, %error, "broker unreachable"),
+                }
+
+                pump.end_without_broker(Ending::by(Side::Broker, Reason::UpstreamUnreachable));
+            }
+        }
+    }
+
+    pump.close();
+    None
+}
+
+/// Dials the broker, once the login can overtake no earlier connection; `None` if the shutdown comes first.
+async fn connect<S: Socket>(
+    shared: &Relay,
+    pump: &mut Pump<S>,
+    dial: Dial<'_, S>,
+    broker: &str,
+) -> Option<Result<BrokerConnection<S>, ConnectError>> {
+    pump.pause_handshake();
+    let began = Instant::now();
+    pump.await_takeover(broker).await;
+
+    let draining = &shared.services.lifecycle.draining;
+    let shutdown = async {
+        match draining.is_cancelled() {
+            true => Box::pin(drain_grace(shared)).await,
+            false => draining.cancelled().await,
+        }
+    };
+
+    pump.reached(Milestone::Dialling(&broker));
+    tokio::select! {
+        biased;
+        result = dial.begin(began.elapsed()) => Some(result),
+        () = shutdown => None,
+    }
+}

@@ -1,0 +1,103 @@
+//! What the looks of an ending connection answer, without sockets.
+
+use std::time::Duration;
+
+use gate::Side::{self, Broker, Client};
+use gate::{Ending, Reason};
+use tokio::time::Instant;
+
+use super::events::after;
+use crate::relay::closing::ClosingEvent::{self, *};
+use crate::relay::closing::LingerStep::{self, *};
+use crate::relay::closing::{DENIED, SocketView, TurnFacts};
+use crate::relay::tests::{FixedGate, LINGER};
+use crate::transport::TcpStatus;
+
+/// Each row has the events of an end, the words for what holds in all turns, and the first step with its millisecond.
+#[test]
+fn each_end_takes_the_step_of_the_diagram() {
+    let [drain, refusal] = [
+        Ending::ours(Reason::Drain),
+        Ending::by(Client, Reason::Oversize),
+    ]
+    .map(|ending| [StreamEnded(Broker, ending), Flushed(Broker)]);
+    let died = [Exhausted(Client, Reason::Reset), DeliveriesLost];
+    let stopped = [GateEnds(Ending::ours(Reason::Drain)), DeliveriesLost];
+    let [closed, reset] =
+        [Reason::Closed, Reason::Reset].map(|reason| [Exhausted(Broker, reason), Flushed(Broker)]);
+    let dismissal = ResetClient { unsent: 0 };
+    #[rustfmt::skip]
+    let table = [
+        (drain, "", Some((Expired, 5_000))),
+        (drain, "held", None),
+        (drain, "slow broker", None),
+        (drain, "stuck broker", Some((Expired, 5_000))),
+        (drain, "losing", Some((dismissal, 250))),
+        (drain, "losing, unknown system", Some((Expired, 5_000))),
+        (refusal, "losing", Some((dismissal, 250))),
+        (refusal, "one loss", Some((Expired, 5_000))),
+        (closed, "", Some((Expired, 5_000))),
+        (closed, "one loss", Some((dismissal, 0))),
+        (closed, "late reset", Some((BrokerHasReset, 0))),
+        (reset, "", Some((dismissal, 0))),
+        (died, "publisher", Some((ResetBroker, 100))),
+        (died, "publisher, behind", Some((Expired, 5_000))),
+        (died, "publisher, stuck broker", Some((Expired, 5_000))),
+        ([GateEnds(DENIED); 2], "expelled, unknown system", Some((dismissal, 250))),
+        (stopped, "", Some((ResetBroker, 100))),
+        (stopped, "publisher", Some((Expired, 5_000))),
+    ];
+    for (events, words, expected) in table {
+        assert_eq!(first_step(&events, words), expected, "{events:?}: {words}");
+    }
+}
+
+/// Looks every 10 ms, for twice `--linger`.
+fn first_step(events: &[ClosingEvent], words: &str) -> Option<(LingerStep, u64)> {
+    let mut closing = after(FixedGate::MQTT, events);
+    closing.set_client_behind(words.contains("behind"));
+    let start = Instant::now();
+    (0..10_000).step_by(10).find_map(|millis| {
+        let dropped = match words.contains("losing") {
+            true => 1 + millis,
+            false => words.contains("one loss").into(),
+        };
+        let turn = TurnFacts {
+            linger: LINGER,
+            holds_close: words.contains("held"),
+            received: dropped,
+            dropped,
+            has_published: words.contains("publisher"),
+            is_expelled: words.contains("expelled"),
+            ..TurnFacts::default()
+        };
+
+        let now = start + Duration::from_millis(millis);
+        let step = closing.look(&turn, &Sockets { words, millis }, &FixedGate::MQTT, now);
+        (!matches!(step, Wait(_))).then_some((step, millis))
+    })
+}
+
+struct Sockets<'a> {
+    words: &'a str,
+    millis: u64,
+}
+
+impl SocketView for Sockets<'_> {
+    fn status(&self, side: Side) -> TcpStatus {
+        let unsent = match side {
+            Broker if self.words.contains("slow broker") => 20_000 - self.millis,
+            Broker => self.words.contains("stuck broker").into(),
+            Client => 0,
+        };
+        TcpStatus {
+            unsent,
+            received: (!self.words.contains("unknown system")).into(),
+            ..TcpStatus::default()
+        }
+    }
+
+    fn is_reset(&self, _: Side) -> bool {
+        self.words.contains("late reset")
+    }
+}

@@ -1,0 +1,295 @@
+//! Who pays for a backlog that has passed at once. All clients here share one rate, one user and one address.
+
+use peers::amqp091::words;
+use tokio::task::JoinSet;
+
+use crate::relay::tests::harness::script::{Client, SECOND, Script, cases, with_rules};
+use crate::relay::tests::*;
+
+const RATE: &str = "--rate 10msg/s";
+
+#[tokio::test(start_paused = true)]
+async fn a_departure_delays_only_the_client_that_returns() {
+    for (script, id) in cases(Script::ALL, ["flooder", ""]) {
+        let shared = with_rules(RATE);
+        let mut connected = [
+            script.log_in(&shared, "neighbour").await,
+            script.log_in(&shared, "").await,
+        ];
+        script.burst(&shared, id, 5_000).await;
+        // A reload must not hand the debt to the connected clients either.
+        shared.services.lifecycle.notify_connections().wake_all();
+
+        let start = Instant::now();
+        let mut newcomer = script.log_in(&shared, "newcomer").await;
+        for client in connected.iter_mut().chain([&mut newcomer]) {
+            client.publish().await;
+        }
+        assert!(start.elapsed() < SECOND / 2, "{script:?} {id}");
+
+        // While it waits for its debt, it keeps no other client from the rate.
+        sleep(40 * SECOND).await;
+        let mut returned = script.log_in(&shared, id).await;
+        assert_eq!(start.elapsed().as_secs(), 60, "{script:?} {id}");
+        let neighbour = async {
+            sleep(SECOND).await;
+            for _ in 0..30 {
+                newcomer.publish().await;
+            }
+            assert_eq!(start.elapsed().as_secs(), 63, "{script:?} {id}");
+        };
+        tokio::join!(returned.publish(), neighbour);
+        assert_eq!(start.elapsed().as_secs(), 120, "{script:?} {id}");
+    }
+}
+
+/// Once the broker has the client's open, it grants credit, and the messages for that credit would be lost.
+#[tokio::test(start_paused = true)]
+async fn a_debt_in_the_default_vhost_of_rabbitmq_holds_the_open_of_a_client_with_a_host_name() {
+    let rules = ["vhost:/", "vhost:*", "client:c"];
+    for (script, rule) in cases([Script::RabbitMq, Script::EagerRabbitMq], rules) {
+        let shared = with_rules(&format!("--rate {rule}=10msg/s"));
+        script.burst(&shared, "c", 5_000).await;
+
+        let start = Instant::now();
+        sleep(40 * SECOND).await;
+        let mut login = script.begin(&shared, "c").await;
+        expect(login.broker.as_mut().unwrap(), &login.names).await;
+        assert_eq!(start.elapsed().as_secs(), 60, "{script:?} {rule}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_last_messages_of_delayed_neighbours_make_no_loop_of_one_departure() {
+    for script in Script::PROTOCOLS {
+        let shared = with_rules(RATE);
+        let mut flooder = script.log_in(&shared, "flooder").await;
+        let flood = flooder.send(5_000).await;
+        for number in 0..100 {
+            let name = format!("neighbour-{number}");
+            script.burst(&shared, &name, 2).await;
+            sleep(SECOND / 2).await;
+        }
+        flooder.leave(&flood).await;
+
+        let start = Instant::now();
+        script.log_in(&shared, "newcomer").await.publish().await;
+        assert!(start.elapsed() < SECOND / 2, "{script:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_keeps_the_rate_adds_nothing_to_a_loop_when_it_leaves() {
+    for script in Script::PROTOCOLS {
+        let shared = with_rules(RATE);
+        let wave = async || {
+            for number in 0..12 {
+                script.burst(&shared, &format!("device-{number}"), 25).await;
+            }
+        };
+        wave().await;
+        let mut steady = script.log_in(&shared, "steady").await;
+        for _ in 0..600 {
+            steady.publish().await;
+            sleep(SECOND / 4).await;
+        }
+
+        wave().await;
+        steady.leave(&[]).await;
+
+        let start = Instant::now();
+        script.log_in(&shared, "newcomer").await;
+        assert!(start.elapsed() < SECOND / 2, "{script:?}");
+    }
+}
+
+/// Its address has a loop's debt, but too little to hold logins.
+#[tokio::test(start_paused = true)]
+async fn brief_clients_without_a_backlog_do_not_keep_the_debt_of_their_address_alive() {
+    for script in Script::PROTOCOLS {
+        let shared = with_rules(RATE);
+        for minute in 0..5 {
+            script.burst(&shared, "first-job", 300).await;
+            script.burst(&shared, "second-job", 200).await;
+
+            let start = Instant::now();
+            for number in 0..60 {
+                sleep(SECOND).await;
+                let mut request = script.log_in(&shared, &format!("web-{number}")).await;
+                for _ in 0..9 {
+                    request.publish().await;
+                }
+                request.leave(&[]).await;
+            }
+            let seconds = start.elapsed().as_secs();
+            assert_eq!(seconds, 60, "{script:?} in minute {minute}");
+        }
+    }
+}
+
+/// Each worker is slower than the rate, so its own debt stays small.
+#[tokio::test(start_paused = true)]
+async fn a_pool_that_cancels_after_each_small_job_gets_at_most_twice_its_rate_and_holds_no_login() {
+    const TIME: u32 = 300;
+    for connects_for_each_job in [false, true] {
+        let shared = with_rules("--rate 5msg/s");
+        let start = Instant::now();
+        let mut pool = JoinSet::new();
+        for _ in 0..12 {
+            let shared = Arc::clone(&shared);
+            pool.spawn(async move {
+                let (mut worker, mut messages) = (amqp_worker(&shared).await, 0);
+                while start.elapsed() < TIME * SECOND {
+                    sleep(SECOND).await;
+                    publish_and_cancel(&mut worker, 3).await;
+                    messages += 3;
+                    if connects_for_each_job {
+                        worker = amqp_worker(&shared).await;
+                    }
+                }
+                messages
+            });
+        }
+
+        while start.elapsed() < TIME * SECOND {
+            sleep(SECOND).await;
+            let login = Instant::now();
+            amqp_worker(&shared).await;
+            assert_eq!(login.elapsed(), Duration::ZERO, "{:?}", start.elapsed());
+        }
+
+        // The pool may be 50 s ahead, and each worker finishes its last job.
+        let messages: u32 = pool.join_all().await.into_iter().sum();
+        let expected = 5 * TIME..=5 * (2 * TIME + 60);
+        assert!(expected.contains(&messages), "{messages}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_first_cancel_of_a_worker_does_not_wait_for_the_cancels_of_others() {
+    let shared = with_rules("--rate 5msg/s");
+    let mut workers = Vec::new();
+    for _ in 0..12 {
+        workers.push(amqp_worker(&shared).await);
+    }
+
+    let start = Instant::now();
+    for worker in &mut workers {
+        publish_and_cancel(worker, 50).await;
+    }
+    assert_eq!(start.elapsed(), Duration::ZERO);
+}
+
+/// The first cancel leaves 65 s of debt, and a further one is permitted at 50 s.
+#[tokio::test(start_paused = true)]
+async fn a_cancel_that_has_to_wait_passes_as_soon_as_the_rule_permits_it() {
+    let shared = with_rules(RATE);
+    let mut worker = amqp_worker(&shared).await;
+    let start = Instant::now();
+    publish_and_cancel(&mut worker, 660).await;
+    publish_and_cancel(&mut worker, 3_000).await;
+    let waited = start.elapsed();
+    assert!((15 * SECOND..=16 * SECOND).contains(&waited), "{waited:?}");
+}
+
+/// The cancels of another worker leave 55 s of debt, so no cancel is permitted in the first 5 s.
+#[tokio::test(start_paused = true)]
+async fn a_cancel_that_has_passed_at_the_rate_releases_no_later_messages() {
+    let shared = with_rules(RATE);
+    let (mut worker, mut other) = (amqp_worker(&shared).await, amqp_worker(&shared).await);
+    publish_and_cancel(&mut worker, 11).await;
+    publish_and_cancel(&mut other, 550).await;
+
+    // The heartbeats overtake, which moves the cancel forward.
+    let (message, heartbeats) = (words::publish(10), words::heartbeat().repeat(500));
+    let (cancel, later) = (words::cancel(1, "c", false), message.repeat(200));
+    let sent = [&message[..], &heartbeats, &cancel, &later].concat();
+    let start = Instant::now();
+    worker.bench.client.write_all(&sent).await.unwrap();
+    let arrived = [heartbeats, message, cancel, later].concat();
+    expect(&mut worker.broker, &arrived).await;
+    assert_eq!(start.elapsed().as_secs(), 20);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_flooder_makes_no_cancel_of_a_slower_neighbour_wait() {
+    let shared = with_rules("--rate 5msg/s");
+    let mut neighbour = amqp_worker(&shared).await;
+    let mut flooder = Script::Mqtt.log_in(&shared, "flooder").await;
+    flooder.send(5_000).await;
+    tokio::spawn(async move { rest(&mut flooder.broker).await });
+
+    for _ in 0..20 {
+        sleep(20 * SECOND).await;
+        let start = Instant::now();
+        publish_and_cancel(&mut neighbour, 60).await;
+        assert_eq!(start.elapsed(), Duration::ZERO);
+    }
+}
+
+/// One client may be ahead of its rate by a minute and a burst. A burst of any size counts for at most two minutes.
+#[tokio::test(start_paused = true)]
+async fn a_loop_of_bursts_gains_nothing_by_new_ids() {
+    const TIME: usize = 290;
+    for (script, messages) in cases(Script::PROTOCOLS, [15, 100, 700, 5_000]) {
+        for changes_id in [false, true] {
+            let mut shared = with_rules(RATE);
+            Arc::get_mut(&mut shared).unwrap().flags.connect_timeout = 600 * SECOND;
+            let (start, mut bursts) = (Instant::now(), 0);
+            loop {
+                let id = format!("id-{}", bursts * usize::from(changes_id));
+                script.burst(&shared, &id, messages).await;
+                if start.elapsed() > TIME as u32 * SECOND {
+                    break;
+                }
+                bursts += 1;
+                sleep(SECOND / 200).await;
+            }
+
+            let most = match messages {
+                ..1_200 => (TIME + 62) * 10 / messages + 1,
+                _ => TIME / 60 + 1,
+            };
+            assert!(
+                (most / 2..=most).contains(&bursts),
+                "{script:?}: {bursts} bursts of {messages}, {changes_id}"
+            );
+        }
+    }
+}
+
+/// Its address pays its debt off while it stays, so that time must not count twice.
+#[tokio::test(start_paused = true)]
+async fn a_loop_gains_little_by_staying_a_moment() {
+    for script in Script::PROTOCOLS {
+        let mut shared = with_rules(RATE);
+        Arc::get_mut(&mut shared).unwrap().flags.connect_timeout = 600 * SECOND;
+        let (start, mut bursts) = (Instant::now(), 0);
+        while start.elapsed() < 300 * SECOND {
+            let mut client = script.log_in(&shared, &format!("id-{bursts}")).await;
+            let bytes = client.send(100).await;
+            sleep(4 * SECOND).await;
+            client.leave(&bytes).await;
+            bursts += 1;
+        }
+
+        // The rate allows 30, and a minute of debt six more. The loop shows only after its first bursts.
+        assert!((30..=42).contains(&bursts), "{script:?}: {bursts}");
+    }
+}
+
+/// A client without a connection name. Only AMQP 0-9-1 has a cancel.
+async fn amqp_worker(shared: &Arc<Relay>) -> Client {
+    Script::Amqp091.log_in(shared, "").await
+}
+
+/// Waits until the messages and the cancel behind them have reached the broker.
+async fn publish_and_cancel(worker: &mut Client, messages: usize) {
+    let frames = [
+        words::publish(10).repeat(messages),
+        words::cancel(1, "c", false),
+    ];
+    let frames = frames.concat();
+    let writing = async { worker.bench.client.write_all(&frames).await.unwrap() };
+    tokio::join!(writing, expect(&mut worker.broker, &frames));
+}

@@ -1,0 +1,4 @@
+//! Delays and debts.
+
+mod debts;
+pub(super) mod rates;

@@ -1,0 +1,7 @@
+//! A connection before its broker has answered.
+
+mod detection;
+mod greetings;
+mod outage;
+mod storms;
+mod unidentified;

@@ -1,0 +1,223 @@
+//! A figure for each direction and each span of time. All tables nest them in this order.
+
+pub(super) mod histogram;
+pub(super) mod history;
+pub(super) mod totals;
+
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use gate::{Direction, Meter};
+use serde::{Deserialize, Serialize};
+
+use self::histogram::plausible;
+use self::history::{Period, Sums};
+
+/// A value for each direction, for the last hour and for the last day.
+pub(crate) type Figures<T> = ByDirection<Latest<T>>;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ByDirection<T> {
+    pub(crate) sent: T,
+    pub(crate) received: T,
+}
+
+/// A value for the last hour and one for the last day.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Latest<T> {
+    /// For the last hour.
+    pub hour: T,
+    /// For the last day.
+    pub day: T,
+}
+
+/// Some messages.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Tally<T = u64> {
+    pub(crate) messages: T,
+    pub(crate) bytes: T,
+    /// Those of the messages that were over their limit.
+    pub(crate) over_limit: T,
+}
+
+/// Messages and their bytes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Load {
+    pub(crate) messages: u64,
+    pub(crate) bytes: u64,
+}
+
+pub(crate) type Loads = ByDirection<Load>;
+
+/// [`Loads`] to which several threads add.
+#[derive(Debug, Default)]
+pub(super) struct SharedLoads {
+    messages: ByDirection<AtomicU64>,
+    bytes: ByDirection<AtomicU64>,
+}
+
+impl SharedLoads {
+    pub(super) fn add(&self, more: Loads) {
+        for direction in Direction::ALL {
+            let Load { messages, bytes } = *more.of(direction);
+            if messages > 0 {
+                self.messages.of(direction).fetch_add(messages, Relaxed);
+                self.bytes.of(direction).fetch_add(bytes, Relaxed);
+            }
+        }
+    }
+
+    pub(super) fn read(&self) -> Loads {
+        self.map(|counter| counter.load(Relaxed))
+    }
+
+    pub(super) fn take(&self) -> Loads {
+        self.map(|counter| counter.swap(0, Relaxed))
+    }
+
+    fn map(&self, read: impl Fn(&AtomicU64) -> u64) -> Loads {
+        Loads::new(|direction| Load {
+            messages: read(self.messages.of(direction)),
+            bytes: read(self.bytes.of(direction)),
+        })
+    }
+}
+
+impl Load {
+    pub(crate) fn plus(self, more: Self) -> Self {
+        self.join(more, u64::saturating_add)
+    }
+
+    pub(super) fn since(self, earlier: Self) -> Self {
+        self.join(earlier, u64::saturating_sub)
+    }
+
+    fn join(self, other: Self, join: fn(u64, u64) -> u64) -> Self {
+        Self {
+            messages: join(self.messages, other.messages),
+            bytes: join(self.bytes, other.bytes),
+        }
+    }
+}
+
+impl Loads {
+    pub(super) fn of_sums(sums: [Sums; 2]) -> Self {
+        let [sent, received] = sums.map(|it| Load {
+            messages: it.messages(),
+            bytes: it.bytes,
+        });
+        Self { sent, received }
+    }
+
+    pub(super) fn of_turn(meter: &Meter) -> Self {
+        let [sent, received] = &meter.messages;
+        let [sent_sizes, received_sizes] = &meter.sizes;
+        Self {
+            sent: Load {
+                messages: sent.iter().sum(),
+                bytes: plausible(sent_sizes.sum),
+            },
+            received: Load {
+                messages: received.iter().sum(),
+                bytes: plausible(received_sizes.sum),
+            },
+        }
+    }
+
+    pub(super) fn at_least(self, other: Self) -> Self {
+        Self::new(|direction| self.of(direction).join(*other.of(direction), u64::max))
+    }
+
+    pub(crate) fn plus(self, more: Self) -> Self {
+        Self::new(|it| self.of(it).join(*more.of(it), u64::saturating_add))
+    }
+
+    pub(crate) fn since(self, earlier: Self) -> Self {
+        Self::new(|it| self.of(it).join(*earlier.of(it), u64::saturating_sub))
+    }
+
+    /// Both directions together.
+    pub(super) fn total(self) -> Load {
+        self.sent.join(self.received, u64::saturating_add)
+    }
+}
+
+impl<T> Latest<T> {
+    pub(super) fn new(value: impl Fn(Period) -> T) -> Self {
+        Self {
+            hour: value(Period::Hour),
+            day: value(Period::Day),
+        }
+    }
+
+    pub(crate) fn map<S>(self, convert: impl Fn(T) -> S) -> Latest<S> {
+        Latest {
+            hour: convert(self.hour),
+            day: convert(self.day),
+        }
+    }
+
+    pub(super) fn of(&self, period: Period) -> &T {
+        match period {
+            Period::Hour => &self.hour,
+            Period::Day => &self.day,
+        }
+    }
+
+    pub(super) fn of_mut(&mut self, period: Period) -> &mut T {
+        match period {
+            Period::Hour => &mut self.hour,
+            Period::Day => &mut self.day,
+        }
+    }
+}
+
+impl<T> ByDirection<T> {
+    pub(crate) fn new(value: impl Fn(Direction) -> T) -> Self {
+        Self {
+            sent: value(Direction::ToBroker),
+            received: value(Direction::ToClient),
+        }
+    }
+
+    #[inline]
+    pub(crate) fn of(&self, direction: Direction) -> &T {
+        match direction {
+            Direction::ToBroker => &self.sent,
+            Direction::ToClient => &self.received,
+        }
+    }
+}
+
+impl<T: Copy> Figures<T> {
+    pub(crate) fn map<S>(self, convert: impl Fn(T) -> S) -> Figures<S> {
+        Figures::new(|direction| self.of(direction).map(&convert))
+    }
+
+    /// Combines each figure with its counterpart.
+    pub(crate) fn join(self, other: Self, join: impl Fn(T, T) -> T) -> Self {
+        Self::new(|direction| {
+            let (own, other) = (self.of(direction), other.of(direction));
+            Latest {
+                hour: join(own.hour, other.hour),
+                day: join(own.day, other.day),
+            }
+        })
+    }
+}
+
+/// The released items have arrays.
+impl<T> From<[[T; 2]; 2]> for Figures<T> {
+    fn from([sent, received]: [[T; 2]; 2]) -> Self {
+        let spans = |[hour, day]: [T; 2]| Latest { hour, day };
+        Self {
+            sent: spans(sent),
+            received: spans(received),
+        }
+    }
+}
+
+impl<T> From<Figures<T>> for [[T; 2]; 2] {
+    fn from(ByDirection { sent, received }: Figures<T>) -> Self {
+        [[sent.hour, sent.day], [received.hour, received.day]]
+    }
+}

@@ -1,0 +1,78 @@
+//! Recognizes messages that add nothing to an earlier sample, without an allocation or a lock.
+//!
+//! A message is a *repeat* if its connection has had a similar one that is at least as large, to the same address and in the
+//! same second. All connections share one table, because a table in each would cost more than the connection. An
+//! entry may be overwritten at any time, which only costs a further sample.
+//!
+//! ```text
+//! to a     10,000   9,000   10,000   10,001   next second: 9,000
+//! repeat   no       yes     yes      no                    no
+//! ```
+
+use std::fmt;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use gate::internal::JudgedMessage;
+
+use crate::services::traffic::smallest_similar;
+
+pub(super) struct RepeatFilter {
+    /// The upper half of a hash, and below it the largest size. One word, so that no thread reads a mix of two.
+    entries: Box<[AtomicU64]>,
+    /// Keyed, so that a client cannot hide one address behind another.
+    hasher: RandomState,
+    latest_scope: AtomicU64,
+}
+
+/// Only messages of the same scope repeat each other.
+#[derive(Clone, Copy, Debug, Default, Hash)]
+pub(super) struct Scope(u64);
+
+impl RepeatFilter {
+    /// A scope that has had no message.
+    pub(super) fn new_scope(&self) -> Scope {
+        Scope(self.latest_scope.fetch_add(1, Relaxed) + 1)
+    }
+
+    /// Whether a message is a repeat. If it is not, it is remembered.
+    pub(super) fn is_repeated(&self, scope: Scope, message: &JudgedMessage<'_>) -> bool {
+        let Ok(size) = u32::try_from(message.size) else {
+            return false;
+        };
+        // The size classes keep dissimilar sizes apart, and those under different rules too.
+        let class = (smallest_similar(message.size), message.set_by);
+        let hash = self
+            .hasher
+            .hash_one((scope, message.direction, class, message.address));
+        let entry = self.entries.get(hash as usize % ENTRIES);
+        let entry = entry.expect("an index below the length");
+        let (known, own) = (entry.load(Relaxed), hash & TAG | u64::from(size));
+        if known & TAG == own & TAG && own <= known {
+            return true;
+        }
+        entry.store(own, Relaxed);
+        false
+    }
+}
+
+impl Default for RepeatFilter {
+    fn default() -> Self {
+        Self {
+            entries: (0..ENTRIES).map(|_| AtomicU64::new(0)).collect(),
+            hasher: RandomState::new(),
+            latest_scope: AtomicU64::new(0),
+        }
+    }
+}
+
+impl fmt::Debug for RepeatFilter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RepeatFilter").finish_non_exhaustive()
+    }
+}
+
+/// Enough for a few thousand busy pairs of connection and address, in 64 KiB.
+const ENTRIES: usize = 8192;
+/// The bits of an entry that hold the hash.
+const TAG: u64 = u64::MAX << u32::BITS;

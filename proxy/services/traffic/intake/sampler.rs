@@ -1,0 +1,273 @@
+//! Chooses the allowed messages of a connection that the tables get with their address.
+//!
+//! Such a *sample* costs more than forwarding a small message. So the gate only counts the messages below a
+//! threshold, and the sampler keeps that threshold as high as these needs allow:
+//!
+//! | need | the messages that it takes |
+//! | --- | --- |
+//! | `suggest` must know each large message | all over [`MAX_UNSAMPLED`] |
+//! | the largest size of each client is exact, and known to be recent | each other one that is the largest of its connection in this hour |
+//! | the list of the largest messages | [`MAX_FOR_LIST`] a second that are large enough for it |
+//! | the addresses of small messages | [`MAX_SMALL`] sent ones a second, while the [`SampleBudget`] lasts |
+//! | whether each rule has applied, and how close it is to its limit | up to [`MAX_SMALL`] a second that may show that, and all that may be near the limit of an address rule. They are counted, but not kept |
+//!
+//! Of these, [`RepeatFilter`] drops the messages that add nothing to an earlier one.
+//!
+//! ```text
+//! The budget is spent, all rules have applied, and the list is full of larger messages:
+//!     sent      100   100   300   200   20,000   200   9,000 to another address
+//!     sampled   yes   no    yes   no    yes      no    yes
+//! ```
+
+use std::num::NonZeroU32;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use gate::internal::{JudgedMessage, known_up_to, near_address_limit};
+use gate::{Direction, Meter};
+
+use super::repeats::{RepeatFilter, Scope};
+use crate::services::traffic::ByDirection;
+
+/// The state of one connection.
+#[derive(Debug, Default)]
+pub(crate) struct Sampler {
+    sent: Progress,
+    received: Progress,
+    /// The second of its latest turn, from 1; 0 before the first turn.
+    second: u32,
+    /// This connection in this second.
+    scope: Scope,
+}
+
+/// What the sampler has seen in one direction.
+#[derive(Clone, Copy, Debug, Default)]
+struct Progress {
+    /// The largest size so far. At most [`MAX_UNSAMPLED`], because larger ones do not count.
+    largest: u64,
+    /// The messages that the gate has shown in this second.
+    shown: u8,
+    /// Those of them that a table needed; `needed <= shown`.
+    needed: u8,
+    /// The size up to which the usage of the rules needs no further message in this [`RULE_PERIOD`].
+    known_to_rules: u32,
+    /// The size from which a message may be near the limit of an address rule; none without such rules.
+    near_limit: Option<NonZeroU32>,
+}
+
+/// What the samplers of all connections share.
+#[derive(Debug, Default)]
+pub(crate) struct SharedSampling {
+    pub(crate) budget: SampleBudget,
+    /// The size that a message must exceed to be in the list of the largest.
+    pub(crate) least_of_largest: AtomicU64,
+    repeats: RepeatFilter,
+}
+
+impl Sampler {
+    /// Begins a turn in this second.
+    #[inline]
+    pub(crate) fn begin_turn(&mut self, second: u32, shared: &SharedSampling) {
+        if second != self.second {
+            if second / RULE_PERIOD != self.second / RULE_PERIOD {
+                self.show_rules_again();
+            }
+            if second / RENEWAL != self.second / RENEWAL {
+                self.begin_anew(shared);
+            }
+            self.second = second;
+            self.scope = shared.repeats.new_scope();
+            for progress in [&mut self.sent, &mut self.received] {
+                progress.shown = 0;
+                progress.needed = 0;
+            }
+        }
+    }
+
+    /// Makes the next message in each direction a sample, because the limits or the tables have changed.
+    pub(crate) fn begin_anew(&mut self, shared: &SharedSampling) {
+        self.sent.largest = 0;
+        self.received.largest = 0;
+        self.scope = shared.repeats.new_scope();
+    }
+
+    /// The metrics forget old sizes, so they have to see a steady sender again from time to time.
+    pub(crate) fn show_rules_again(&mut self) {
+        self.sent.known_to_rules = 0;
+        self.received.known_to_rules = 0;
+    }
+
+    /// The size from which the gate is to show messages: see [`Meter::noted_from`].
+    #[inline]
+    pub(crate) fn threshold(&self, direction: Direction, shared: &SharedSampling) -> u64 {
+        let progress = self.progress(direction);
+        let unneeded = self.largest_unneeded(direction, shared);
+        if progress.shown < MAX_SMALL {
+            return unneeded.min(progress.known_to_rules.into()) + 1;
+        }
+        let needed = unneeded.saturating_add(1);
+        progress
+            .near_limit
+            .map_or(needed, |near| needed.min(near.get().into()))
+    }
+
+    /// Looks at an allowed message that the gate shows. Returns whether it becomes a sample.
+    pub(super) fn takes(&mut self, message: &JudgedMessage<'_>, shared: &SharedSampling) -> bool {
+        let (direction, size) = (message.direction, message.size);
+        // An empty message counts as one byte, because a threshold cannot be lower.
+        let is_needed = size.max(1) > self.largest_unneeded(direction, shared);
+        let progress = self.progress_mut(direction);
+        let largest = size.max(progress.known_to_rules.into()).max(1);
+        let known = known_up_to(message.limits, direction, largest);
+        progress.known_to_rules = u32::try_from(known).unwrap_or(u32::MAX);
+        let near = near_address_limit(message.limits, direction);
+        progress.near_limit = near.and_then(|size| NonZeroU32::new(size.try_into().ok()?));
+        progress.shown = progress.shown.saturating_add(1);
+        if !is_needed {
+            return false;
+        }
+        progress.needed = progress.needed.saturating_add(1);
+        self.raise(direction, size);
+        if shared.repeats.is_repeated(self.scope, message) {
+            return false;
+        }
+        if is_budgeted(direction, size) {
+            shared.budget.spend();
+        }
+        true
+    }
+
+    /// Records that the tables have got a sample, and whether they have learnt something from it.
+    pub(crate) fn stored(
+        &mut self,
+        direction: Direction,
+        size: u64,
+        novelty: Novelty,
+        shared: &SharedSampling,
+    ) {
+        // The sampler may have begun anew since it took the message.
+        self.raise(direction, size);
+        // A sample that was new to the tables is given back to the budget. Otherwise, the budget would delay learning the
+        // addresses of a new fleet.
+        if novelty == Novelty::New && is_budgeted(direction, size) {
+            shared.budget.add(1);
+        }
+    }
+
+    /// Counts a message that was chosen outside of the sampler.
+    pub(crate) fn count_foreign(
+        &mut self,
+        direction: Direction,
+        size: u64,
+        shared: &SharedSampling,
+    ) {
+        let progress = self.progress_mut(direction);
+        progress.shown = progress.shown.saturating_add(1);
+        progress.needed = progress.needed.saturating_add(1);
+        progress.known_to_rules = u32::MAX;
+        if is_budgeted(direction, size) {
+            shared.budget.spend();
+        }
+    }
+
+    /// The largest size that no table needs now.
+    #[inline]
+    fn largest_unneeded(&self, direction: Direction, shared: &SharedSampling) -> u64 {
+        let progress = self.progress(direction);
+        let seeks_addresses = direction == Direction::ToBroker
+            && progress.needed < MAX_SMALL
+            && !shared.budget.is_spent();
+        if seeks_addresses {
+            0
+        } else if progress.needed < MAX_FOR_LIST {
+            progress.largest.min(shared.least_of_largest.load(Relaxed))
+        } else {
+            progress.largest
+        }
+    }
+
+    fn raise(&mut self, direction: Direction, size: u64) {
+        if size <= *MAX_UNSAMPLED.of(direction) {
+            let progress = self.progress_mut(direction);
+            progress.largest = progress.largest.max(size).max(1);
+        }
+    }
+
+    #[inline]
+    fn progress(&self, direction: Direction) -> &Progress {
+        match direction {
+            Direction::ToBroker => &self.sent,
+            Direction::ToClient => &self.received,
+        }
+    }
+
+    fn progress_mut(&mut self, direction: Direction) -> &mut Progress {
+        match direction {
+            Direction::ToBroker => &mut self.sent,
+            Direction::ToClient => &mut self.received,
+        }
+    }
+}
+
+/// Whether a sample is paid for from the [`SampleBudget`].
+fn is_budgeted(direction: Direction, size: u64) -> bool {
+    direction == Direction::ToBroker && size <= Meter::MAX_UNNOTED
+}
+
+/// What a sample has added to the size classes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Novelty {
+    /// A new address, or a larger size for one.
+    New,
+    Known,
+}
+
+/// The small messages that all connections together may still sample in vain. Threads may lose an update to each
+/// other, which only costs a sample.
+#[derive(Debug)]
+pub(crate) struct SampleBudget(AtomicU64);
+
+impl Default for SampleBudget {
+    fn default() -> Self {
+        Self(AtomicU64::new(MAX_BUDGET))
+    }
+}
+
+impl SampleBudget {
+    /// Adds the samples of one second.
+    pub(crate) fn refill(&self) {
+        self.add(SAMPLES_A_SECOND);
+    }
+
+    pub(crate) fn spend(&self) {
+        let left = self.0.load(Relaxed).saturating_sub(1);
+        self.0.store(left, Relaxed);
+    }
+
+    fn add(&self, samples: u64) {
+        let left = self.0.load(Relaxed) + samples;
+        self.0.store(left.min(MAX_BUDGET), Relaxed);
+    }
+
+    #[inline]
+    fn is_spent(&self) -> bool {
+        self.0.load(Relaxed) == 0
+    }
+}
+
+/// Each larger message is a sample or a repeat. One message may have thousands of deliveries, so these must be larger.
+pub(crate) const MAX_UNSAMPLED: ByDirection<u64> = ByDirection {
+    sent: Meter::MAX_UNNOTED,
+    received: 512 << 10,
+};
+/// The seconds after which the tables see the smaller sizes of a connection again, so that these do not look old.
+pub(crate) const RENEWAL: u32 = 3_600;
+/// The seconds after which the rules see the sizes of a connection again.
+pub(crate) const RULE_PERIOD: u32 = 600;
+/// One connection must not keep the lock of the list of the largest messages busy.
+pub(crate) const MAX_FOR_LIST: u8 = 16;
+/// Enough for the addresses of a gateway. The other messages of a stream stay on the gate's fast path.
+pub(crate) const MAX_SMALL: u8 = 128;
+/// Enough to find the addresses of a small site right after the start.
+pub(crate) const MAX_BUDGET: u64 = 256;
+/// Few enough not to be measurable under any load.
+const SAMPLES_A_SECOND: u64 = 8;

@@ -1,0 +1,496 @@
+//! Problems other than oversized messages, such as rejected clients and a faulty limits file.
+//!
+//! The problem of a client is forgotten after an hour. The problem of a file stays until the file is repaired,
+//! a block until its last connection is free, and a remote guest until sizegate restarts.
+//! Each kind has a maximum of its own, so a flood of one kind hides no other.
+
+pub(super) mod kind;
+pub(super) mod loops;
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Mutex, MutexGuard, Weak};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+use tracing::warn;
+
+use self::loops::{FLOOD_RATE, Loop, LoopKind};
+use super::ProblemKind::{self, Blocked, BrokerRefusedLogin, DroppedAfterDetach, RemoteGuest};
+use crate::services::lock::lock;
+use crate::services::names::{
+    ConnectionFields, bounded, claimed_client, names, without_signatures,
+};
+
+/// The problems, the oldest first.
+#[derive(Debug, Default)]
+pub(crate) struct ProblemList(Mutex<Vec<Problem>>);
+
+#[derive(Debug)]
+struct Problem {
+    kind: ProblemKind,
+    report: ProblemReport,
+    /// When it last happened.
+    at: Instant,
+    /// When a warning was last due. Most kinds ignore this, and are logged each time.
+    logged_at: Option<Instant>,
+    /// The waiting bytes of each delayed connection. Each entry belongs to an open connection, or to one that has ended
+    /// since the problem last happened.
+    backlogs: Vec<Weak<AtomicUsize>>,
+    /// Hashes of the clients that its rule has denied; at most [`MAX_COUNTED`].
+    denied: BTreeSet<u64>,
+}
+
+impl Problem {
+    fn new(kind: ProblemKind, report: ProblemReport) -> Self {
+        Self {
+            kind,
+            report,
+            at: Instant::now(),
+            logged_at: None,
+            backlogs: Vec::new(),
+            denied: BTreeSet::new(),
+        }
+    }
+
+    /// None unless bytes wait.
+    fn waiting_bytes(&self) -> Option<u64> {
+        let open = self.backlogs.iter().filter_map(Weak::upgrade);
+        let sum: usize = open.map(|bytes| bytes.load(Relaxed)).sum();
+        (sum > 0).then_some(sum as u64)
+    }
+
+    /// Whether a warning is due, given the time of the last one. If so, it counts as logged.
+    fn take_warning(&mut self, last: Option<Instant>) -> bool {
+        let recent = last.filter(|&at| self.at < at + WARNING_INTERVAL);
+        self.logged_at = recent.or(Some(self.at));
+        recent.is_none()
+    }
+}
+
+/// A problem as `sizegate top` shows it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ProblemReport {
+    /// The message of its log line, such as `client rejected`.
+    pub(crate) kind: String,
+    /// The user, or else the client id, of a client that the broker has accepted.
+    pub(crate) client: Option<String>,
+    /// The client id, if the problem concerns only one client of that user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) client_id: Option<String>,
+    /// The vhost of that client.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) vhost: Option<String>,
+    /// The name in a refused, held or denied login. Anybody can claim it, so the problem belongs to no user's row.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) claimed_name: Option<String>,
+    /// The client id of the latest client, if that has claimed a user too and the broker has not accepted it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) claimed_client: Option<String>,
+    /// Up to [`MAX_OF_KIND`] such ids of the clients before it, so that a filter finds them too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) earlier_clients: Vec<String>,
+    /// The IP address of the latest client.
+    pub(crate) peer: Option<IpAddr>,
+    /// The IP addresses that share a client id.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) peers: Vec<IpAddr>,
+    /// An error, a rule or an address. Scripts compare it with their rules, so further words belong in `hint`.
+    pub(crate) text: String,
+    /// The rate, the connection limit or the denial that has caused it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) rule: Option<String>,
+    /// Why that rule has applied the last time, or what to change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) hint: Option<String>,
+    /// How often it happened.
+    pub(crate) count: u64,
+    /// The different clients that a denial has met, up to [`MAX_COUNTED`]. `count` also grows with each retry.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) clients: Option<usize>,
+    #[serde(skip_deserializing, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) clients_is_lower_bound: bool,
+    /// The bytes of a delayed client that wait in sizegate now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) waiting_bytes: Option<u64>,
+    /// The time since it last happened.
+    pub(crate) age_seconds: u64,
+    /// The node that has had it, if the facts are from snapshots.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) node: Option<String>,
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub(crate) outdated: Option<Outdated>,
+}
+
+/// Why a problem or a refusal no longer describes the present. Only the maker of a whole report can tell.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub(crate) enum Outdated {
+    #[serde(rename = "ended")]
+    Ended,
+    #[serde(rename = "rule deleted")]
+    RuleDeleted,
+    /// The same selectors, or the default, have another limit now.
+    #[serde(rename = "rule changed")]
+    RuleChanged,
+}
+
+impl fmt::Display for Outdated {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+impl ProblemReport {
+    /// A current problem without a client.
+    pub(crate) fn new(kind: &str, text: &str) -> Self {
+        Self {
+            kind: kind.to_owned(),
+            client: None,
+            client_id: None,
+            vhost: None,
+            claimed_name: None,
+            claimed_client: None,
+            earlier_clients: Vec::new(),
+            peer: None,
+            peers: Vec::new(),
+            text: bounded(text).into_owned(),
+            rule: None,
+            hint: None,
+            count: 1,
+            clients: None,
+            clients_is_lower_bound: false,
+            outdated: None,
+            waiting_bytes: None,
+            age_seconds: 0,
+            node: None,
+        }
+    }
+
+    fn of_client(kind: &ProblemKind, fields: &ConnectionFields<'_>, text: &str) -> Self {
+        let [vhost, user, _, id, _] =
+            names(fields).map(|name| name.filter(|name| !name.is_empty()));
+        Self {
+            client: user.or(id).map(Into::into),
+            vhost: vhost.map(Into::into),
+            claimed_client: claimed_client(fields).map(Into::into),
+            peer: Some(fields.peer.ip()),
+            ..Self::new(kind.name(), text)
+        }
+    }
+
+    /// A problem that a rule causes. Its text is that rule.
+    pub(crate) fn of_rule(kind: &ProblemKind, fields: &ConnectionFields<'_>, rule: &str) -> Self {
+        Self {
+            claimed_name: claimed_name(fields),
+            rule: Some(without_signatures(rule)),
+            ..Self::of_client(kind, fields, rule)
+        }
+    }
+
+    pub(crate) fn is(&self, kind: &ProblemKind) -> bool {
+        self.kind == kind.name()
+    }
+
+    /// Whether it concerns the configuration, and so does not pass by itself.
+    pub(crate) fn is_lasting(&self) -> bool {
+        self.peer.is_none() || self.is(&RemoteGuest)
+    }
+
+    /// The id of its latest client, unless that is the client's only name.
+    pub(crate) fn id(&self) -> Option<&String> {
+        let id = self.client_id.as_ref().or(self.claimed_client.as_ref());
+        id.filter(|_| self.client_id.is_none() || self.client_id != self.client)
+    }
+
+    fn is_like(&self, other: &Self) -> bool {
+        (&self.kind, &self.client, &self.text) == (&other.kind, &other.client, &other.text)
+            && self.vhost == other.vhost
+            && (self.client.is_some() || self.peer == other.peer || self.is_denial())
+    }
+
+    fn is_denial(&self) -> bool {
+        self.is(&ProblemKind::Denied) || self.is(&ProblemKind::WouldBeDenied)
+    }
+}
+
+impl ProblemList {
+    /// Records a problem of a client. Problems with the same kind, client, vhost and text are counted together.
+    #[cold]
+    pub(crate) fn add(&self, kind: ProblemKind, fields: &ConnectionFields<'_>, text: &str) {
+        let problem = ProblemReport::of_client(&kind, fields, text);
+        self.count(kind, problem);
+    }
+
+    /// Records a problem from [`ProblemReport::of_rule`]. With the `backlog` of a delay, it follows the bytes that wait.
+    pub(crate) fn add_restraint(
+        &self,
+        kind: ProblemKind,
+        report: &ProblemReport,
+        backlog: Option<&Weak<AtomicUsize>>,
+    ) {
+        self.count(kind, report.clone());
+        let Some(backlog) = backlog else {
+            return;
+        };
+
+        // A connection's bytes belong only to its latest problem.
+        for known in lock(&self.0).iter_mut() {
+            let is_other = |other: &Weak<_>| other.strong_count() > 0 && !other.ptr_eq(backlog);
+            known.backlogs.retain(is_other);
+            if known.report.is_like(report) {
+                known.backlogs.push(Weak::clone(backlog));
+            }
+        }
+    }
+
+    /// Records a client that a rule of `--deny` matches. All clients of one rule are one problem. If a warning is due,
+    /// returns the count of that problem.
+    pub(crate) fn add_denied(
+        &self,
+        kind: &ProblemKind,
+        fields: &ConnectionFields<'_>,
+        rule: &str,
+    ) -> Option<u64> {
+        // A reload denies accepted clients, and then their logins. Both belong to the rule, and not to a user's row.
+        let login = ConnectionFields {
+            is_accepted: false,
+            ..*fields
+        };
+        let report = ProblemReport::of_rule(kind, &login, rule);
+        let is_due = self.count(kind.clone(), report.clone());
+
+        let mut list = lock(&self.0);
+        let Some(known) = list.iter_mut().find(|known| known.report.is_like(&report)) else {
+            return is_due.then_some(1);
+        };
+        // A login may be denied before its vhost is known, so that tells no clients apart.
+        let client = (fields.identity.user, fields.identity.client, report.peer);
+        if known.denied.len() < MAX_COUNTED {
+            let hasher = BuildHasherDefault::<DefaultHasher>::default();
+            known.denied.insert(hasher.hash_one(client));
+        }
+        is_due.then_some(known.report.count)
+    }
+
+    /// Records a login that the broker has refused. Its text has the claimed name, so that each view shows that. It has
+    /// no client id, because a fleet with an old password would push all other problems out.
+    /// Returns whether a warning is due.
+    pub(crate) fn add_refused_login(&self, fields: &ConnectionFields<'_>, why: &str) -> bool {
+        let claimed_name = claimed_name(fields);
+        let text = match &claimed_name {
+            Some(name) => format!("as {name}: {why}"),
+            None => format!("without a name: {why}"),
+        };
+
+        let problem = ProblemReport {
+            claimed_name,
+            ..ProblemReport::of_client(&BrokerRefusedLogin, fields, &text)
+        };
+        self.count(BrokerRefusedLogin, problem)
+    }
+
+    /// Records the connections of a login loop. Its text has the id and the addresses, so that each view shows them.
+    pub(super) fn add_loop(&self, fields: &ConnectionFields<'_>, found: Loop) {
+        let [_, user, _, id, _] = names(fields);
+        let id = id.unwrap_or_default();
+        let (kind, text, peers) = match found.kind {
+            LoopKind::Reconnects => {
+                let text =
+                    format!("{id} keeps logging in; devices at one address may share this id");
+                (ProblemKind::ReconnectLoop, text, Vec::new())
+            }
+            LoopKind::SharedId(peers) => {
+                let addresses = Vec::from_iter(peers.iter().map(IpAddr::to_string)).join(" and ");
+                (
+                    ProblemKind::SharedClientId,
+                    format!("{addresses} take turns as {id}"),
+                    peers,
+                )
+            }
+            LoopKind::Flood => {
+                let user = user
+                    .filter(|name| !name.is_empty())
+                    .map(|name| format!(" as {name}"));
+                let text = format!(
+                    "{FLOOD_RATE} or more brief connections a second{}",
+                    user.unwrap_or_default()
+                );
+                (ProblemKind::LoginFlood, text, Vec::new())
+            }
+        };
+
+        let mut problem = ProblemReport {
+            peers,
+            count: found.connections,
+            ..ProblemReport::of_client(&kind, fields, &text)
+        };
+        if kind == ProblemKind::LoginFlood {
+            // The address is to blame, and not the fleet whose user it has.
+            problem.client = None;
+        } else {
+            problem.client_id = Some(id.into_owned());
+        }
+        self.count(kind, problem);
+    }
+
+    /// Records messages that have arrived on a channel or link that sizegate had closed.
+    pub(crate) fn add_dropped(
+        &self,
+        fields: &ConnectionFields<'_>,
+        address: Option<&str>,
+        messages: u64,
+    ) {
+        let problem = ProblemReport {
+            count: messages,
+            ..ProblemReport::of_client(&DroppedAfterDetach, fields, address.unwrap_or_default())
+        };
+        self.count(DroppedAfterDetach, problem);
+    }
+
+    /// Counts a blocked connection until [`Self::remove_blocked`] gets the text of the returned problem.
+    pub(crate) fn add_blocked(&self, reason: &str) -> ProblemReport {
+        let new = ProblemReport::new(Blocked.name(), reason);
+        let mut list = self.current();
+
+        // With too many reasons, the last one stands for all further ones.
+        let blocks = list.iter_mut().filter(|known| known.kind == Blocked);
+        for (number, known) in (1..).zip(blocks) {
+            if known.report.text == new.text || number == MAX_OF_KIND {
+                known.report.count += 1;
+                return known.report.clone();
+            }
+        }
+
+        list.push(Problem::new(Blocked, new.clone()));
+        new
+    }
+
+    pub(crate) fn remove_blocked(&self, text: &str) {
+        lock(&self.0).retain_mut(|known| {
+            if known.kind == Blocked && known.report.text == text {
+                known.report.count -= 1;
+            }
+            known.report.count > 0
+        });
+    }
+
+    /// Returns whether a warning is due. A problem inherits that from the one that it pushes out, so ever new names
+    /// do not fill the log either.
+    fn count(&self, kind: ProblemKind, mut report: ProblemReport) -> bool {
+        let mut list = self.current();
+        let is_of_kind = |known: &Problem| known.report.is(&kind);
+        let mut logged_at = None;
+        let mut backlogs = Vec::new();
+        let mut denied = BTreeSet::new();
+        if let Some(at) = list.iter().position(|known| known.report.is_like(&report)) {
+            let earlier = list.remove(at);
+            report.count += earlier.report.count;
+            let ids = earlier
+                .report
+                .claimed_client
+                .into_iter()
+                .chain(earlier.report.earlier_clients);
+            let others = ids.filter(|id| Some(id) != report.claimed_client.as_ref());
+            report.earlier_clients = others.take(MAX_OF_KIND).collect();
+            logged_at = earlier.logged_at;
+            backlogs = earlier.backlogs;
+            denied = earlier.denied;
+        } else if list.iter().filter(|known| is_of_kind(known)).count() >= MAX_OF_KIND
+            && let Some(oldest) = list.iter().position(is_of_kind)
+        {
+            logged_at = list.remove(oldest).logged_at;
+        }
+
+        let mut problem = Problem::new(kind, report);
+        problem.backlogs = backlogs;
+        problem.denied = denied;
+        let is_due = problem.take_warning(logged_at);
+        list.push(problem);
+        is_due
+    }
+
+    /// Records a remote client that the broker has accepted as `guest` because it saw a loopback address, and logs
+    /// it if a warning is due. All such clients are one problem.
+    pub(crate) fn add_remote_guest(&self, fields: &ConnectionFields<'_>) {
+        let mut guest = Problem::new(
+            RemoteGuest,
+            ProblemReport {
+                peer: Some(fields.peer.ip()),
+                ..ProblemReport::new(RemoteGuest.name(), "add --local-user guest")
+            },
+        );
+        let mut list = self.current();
+        let mut logged_at = None;
+        if let Some(at) = list.iter().position(|known| known.kind == RemoteGuest) {
+            let earlier = list.remove(at);
+            guest.report.count += earlier.report.count;
+            logged_at = earlier.logged_at;
+        }
+        let is_due = guest.take_warning(logged_at);
+        list.push(guest);
+        drop(list);
+        if is_due {
+            let (connection, peer, protocol) = (fields.connection, fields.peer, fields.protocol);
+            let hint = "the broker sees all clients as local; add --local-user guest";
+            warn!(connection, %peer, protocol, user = "guest", hint, "{RemoteGuest}");
+        }
+    }
+
+    /// Replaces all problems of a kind that concerns no client.
+    pub(crate) fn replace(&self, kind: &ProblemKind, errors: impl Iterator<Item = String>) {
+        let errors: Vec<_> = errors.take(MAX_OF_KIND).collect();
+        let problems = errors
+            .iter()
+            .rev()
+            .map(|it| ProblemReport::new(kind.name(), it));
+        let mut list = self.current();
+        list.retain(|known| known.kind != *kind);
+        list.extend(problems.map(|it| Problem::new(kind.clone(), it)));
+    }
+
+    /// A remote guest, the problems without a client, and then all others, the newest first.
+    pub(crate) fn report(&self) -> Vec<ProblemReport> {
+        let aged = |problem: &Problem| ProblemReport {
+            age_seconds: problem.at.elapsed().as_secs(),
+            waiting_bytes: problem.waiting_bytes(),
+            clients: Some(problem.denied.len()).filter(|clients| *clients > 0),
+            ..problem.report.clone()
+        };
+        let mut problems: Vec<_> = self.current().iter().rev().map(aged).collect();
+        problems.sort_by_key(|it| (!it.is(&RemoteGuest), it.peer.is_some()));
+        problems
+    }
+
+    /// Each problem with its kind, the newest first.
+    pub(crate) fn with_kinds(&self) -> Vec<(ProblemKind, ProblemReport)> {
+        self.current()
+            .iter()
+            .rev()
+            .map(|it| (it.kind.clone(), it.report.clone()))
+            .collect()
+    }
+
+    fn current(&self) -> MutexGuard<'_, Vec<Problem>> {
+        let mut list = lock(&self.0);
+        let now = Instant::now();
+        list.retain(|problem| problem.report.is_lasting() || now < problem.at + KEPT);
+        list
+    }
+}
+
+fn claimed_name(fields: &ConnectionFields<'_>) -> Option<String> {
+    let [.., claimed] = names(fields);
+    claimed.filter(|name| !name.is_empty()).map(String::from)
+}
+
+/// A client that reconnects must not fill the log.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+/// The most problems of one kind. With the longest texts, they take 11 KiB.
+pub(crate) const MAX_OF_KIND: usize = 16;
+/// The most clients that a denial counts. Their hashes take about 16 KiB.
+pub(crate) const MAX_COUNTED: usize = 1_000;
+const KEPT: Duration = Duration::from_secs(60 * 60);

@@ -1,0 +1,486 @@
+//! The messages of each client, for at most [`MOST_CLIENTS`] clients.
+//!
+//! A listed client has counters, to which its connections add without a lock. While the list is full, each
+//! client without counters has a chance to get listed that grows with its bytes: it replaces the smallest
+//! one when it sends the byte that completes another share, where a share is what the smallest listed client
+//! sent. So clients that send much are listed soon, and many small ones do not displace them.
+//!
+//! Example: the smallest client has sent 1,000 bytes. Unlisted clients send 600 bytes (a), 300 (b) and 200
+//! (c). The message of c completes the first 1,000 bytes, so c is listed. It is compared with others as if it
+//! had sent these 1,000 and those of the client that it replaces; otherwise the next one would replace it.
+//!
+//! Messages earn a row in the same way, with a share of their own: see [`weight`](super::weight). But first, a
+//! newcomer gets the row of a [`departed`](super::departed) client, with that one's weight.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use gate::{Direction, Meter};
+
+use super::activity::Recent;
+use super::client_counters::ClientCounters;
+use super::departed::{Claim, SpareRows};
+use super::logins::Presence;
+use super::pace::Busiest;
+use super::row_history::{RowHistory, RowReading};
+use super::weight::{Contribution, Shares, Weight, lightest};
+use crate::services::names::{ClientKey, ConnectionFields};
+use crate::services::traffic::figures::histogram::plausible;
+use crate::services::traffic::figures::history::{Period, Sums, SumsHistory, may_cover};
+use crate::services::traffic::timeline::{Party, Ranked, Visitors};
+use crate::services::traffic::{ConnectionTraffic, Figures, Loads, Note, Peaks, Sighting, lock};
+
+/// What a connection knows about the counters of its client.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) enum KnownCounters {
+    /// It has not looked for them yet.
+    #[default]
+    Unknown,
+    /// There are none.
+    None,
+    /// The ones at this index, while they have this owner.
+    At { index: u32, owner: u64 },
+}
+
+/// Whether a connection has just found the counters of its client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Row {
+    Found,
+    /// It had them before, or has none.
+    Unchanged,
+}
+
+/// The clients with counters.
+#[derive(Debug)]
+pub(crate) struct ListedClients {
+    /// One for each client that the list can hold.
+    counters: Vec<ClientCounters>,
+    list: Mutex<HashMap<ClientKey, ListedClient>>,
+    unlisted_bytes: Shares,
+    unlisted_messages: Shares,
+    /// These two are locked after the list.
+    visitors: Visitors,
+    spare: Mutex<SpareRows>,
+    /// The number of the current minute, from 1.
+    minute: AtomicU32,
+}
+
+#[derive(Debug)]
+struct ListedClient {
+    /// The index of its counters.
+    index: usize,
+    /// The address of its latest connection.
+    peer: IpAddr,
+    peers: Peers,
+    /// Its weight minus its counts. The weight adds an estimate of the traffic from before the client was
+    /// listed, and leaves out that of long ago.
+    handicap: Weight,
+    /// None if its login is unknown.
+    presence: Option<Arc<Presence>>,
+    sums_before: Box<[SumsHistory; 2]>,
+    history: Box<RowHistory>,
+}
+
+/// All that is known about a listed client.
+#[derive(Debug)]
+pub(crate) struct ClientRow {
+    pub(crate) sums: ClientSums,
+    pub(crate) peers: Peers,
+    pub(crate) peaks: Peaks,
+    pub(crate) busiest: Busiest,
+    pub(crate) recent: Recent,
+}
+
+/// The latest IP addresses of a client, the oldest first. Several devices may have the same names.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Peers(Vec<IpAddr>);
+
+impl Peers {
+    fn add(&mut self, peer: IpAddr) {
+        self.0.retain(|known| *known != peer);
+        if self.0.len() == MAX_PEERS {
+            self.0.remove(0);
+        }
+        self.0.push(peer);
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = IpAddr> {
+        self.0.iter().copied()
+    }
+
+    /// False if some may have been dropped, and for a snapshot up to 0.1.11, which has none.
+    pub(crate) fn is_complete(&self) -> bool {
+        (1..MAX_PEERS).contains(&self.0.len())
+    }
+}
+
+impl FromIterator<IpAddr> for Peers {
+    fn from_iter<All: IntoIterator<Item = IpAddr>>(all: All) -> Self {
+        let mut peers = Self::default();
+        all.into_iter().for_each(|peer| peers.add(peer));
+        peers
+    }
+}
+
+/// The messages of a listed client.
+#[derive(Clone, Debug)]
+pub struct ClientSums {
+    /// The client.
+    pub client: ClientKey,
+    /// The IP address of its latest connection.
+    pub peer: IpAddr,
+    /// By direction, for the last hour and the last day.
+    pub sums: [[Sums; 2]; 2],
+}
+
+impl ClientSums {
+    pub(crate) fn figures(&self) -> Figures<Sums> {
+        self.sums.into()
+    }
+
+    /// Its messages in one direction, for the last hour and the last day.
+    pub fn latest(&self, direction: Direction) -> [Sums; 2] {
+        let [sent, received] = self.sums;
+        match direction {
+            Direction::ToBroker => sent,
+            Direction::ToClient => received,
+        }
+    }
+}
+
+impl Default for ListedClients {
+    fn default() -> Self {
+        Self {
+            counters: (0..MOST_CLIENTS)
+                .map(|_| ClientCounters::default())
+                .collect(),
+            list: Mutex::default(),
+            unlisted_bytes: Shares::default(),
+            unlisted_messages: Shares::default(),
+            visitors: Visitors::default(),
+            spare: Mutex::default(),
+            minute: 1.into(),
+        }
+    }
+}
+
+impl ListedClients {
+    /// Adds the messages of one turn of a connection.
+    #[inline]
+    pub(crate) fn add<'a>(
+        &self,
+        connection: &mut ConnectionTraffic,
+        meter: &Meter,
+        fields: impl FnOnce() -> ConnectionFields<'a>,
+    ) -> Row {
+        let Some(counters) = self.own(connection.counters) else {
+            return self.add_unlisted(connection, meter, &fields());
+        };
+        counters.add(meter);
+        if !connection.samples.is_empty() {
+            counters.denied.add(connection.denied());
+        }
+        Row::Unchanged
+    }
+
+    pub(crate) fn minute(&self) -> u32 {
+        self.minute.load(Relaxed)
+    }
+
+    /// Records a message that may be the largest of its client.
+    pub(crate) fn note(&self, mut known: KnownCounters, note: &Arc<Note>) {
+        if matches!(known, KnownCounters::Unknown)
+            && let Some(listed) = lock(&self.list).get(&note.client)
+        {
+            known = self.known(listed.index);
+        }
+        if let Some(counters) = self.own(known) {
+            lock(&counters.peaks).add(&Sighting::of(note));
+        }
+    }
+
+    /// The known counters, unless they belong to another client by now.
+    #[inline]
+    fn own(&self, known: KnownCounters) -> Option<&ClientCounters> {
+        let KnownCounters::At { index, owner } = known else {
+            return None;
+        };
+        let counters = self.counters.get(index as usize)?;
+        (counters.owner.load(Relaxed) == owner).then_some(counters)
+    }
+
+    /// Adds messages of a client that may have no counters yet.
+    #[cold]
+    fn add_unlisted(
+        &self,
+        connection: &mut ConnectionTraffic,
+        meter: &Meter,
+        fields: &ConnectionFields<'_>,
+    ) -> Row {
+        let loads = Loads::of_turn(meter);
+        let denied = connection.denied();
+        let presence = connection.open.as_ref().map(|open| &open.client);
+        // A large message gives its client a chance at its head already, so that the row gets its sample.
+        let sampled = connection.samples.iter().map(|sample| sample.size).max();
+        let bytes = loads.total().bytes.max(plausible(sampled.unwrap_or(0)));
+        let turn = [
+            self.unlisted_bytes.add(bytes),
+            self.unlisted_messages.add(loads.total().messages),
+        ];
+
+        // A sample takes locks anyway, so it looks for a spare row, once a minute.
+        let may_retry = sampled.is_some()
+            && connection
+                .visit
+                .as_ref()
+                .is_none_or(|visit| visit.is_before(self.minute()));
+
+        // A new connection may belong to a listed client.
+        if turn.iter().any(Contribution::completes_share)
+            || matches!(connection.counters, KnownCounters::Unknown)
+            || may_retry
+        {
+            let found = self.find(fields, presence, &turn);
+            // The names of a client are not final before the broker has accepted it.
+            if fields.is_accepted {
+                connection.counters = found;
+            }
+            if let Some(counters) = self.own(found) {
+                counters.add(meter);
+                counters.denied.add(denied);
+                return Row::Found;
+            }
+        }
+
+        if let Some(presence) = presence {
+            presence.miss(self.minute());
+            let party = || Party::client(&ClientKey::new(fields), fields.peer.ip());
+            self.visitors.add(
+                connection.visit.get_or_insert_default(),
+                loads.since(denied),
+                self.minute(),
+                party,
+            );
+        }
+        Row::Unchanged
+    }
+
+    /// The counters of a client. It gets new ones if the list has room, or if another client gives way.
+    fn find(
+        &self,
+        fields: &ConnectionFields<'_>,
+        presence: Option<&Arc<Presence>>,
+        turn: &[Contribution<'_>; 2],
+    ) -> KnownCounters {
+        let client = ClientKey::new(fields);
+        let peer = fields.peer.ip();
+        let mut list = lock(&self.list);
+        if let Some(listed) = list.get_mut(&client) {
+            listed.peer = peer;
+            listed.peers.add(peer);
+            listed.presence = presence.cloned().or(listed.presence.take());
+            return self.known(listed.index);
+        }
+
+        let mut index = list.len();
+        let mut handicap = Weight::default();
+        if index >= MOST_CLIENTS {
+            let Some((leaving, earned)) = self.giving_way(&list, turn) else {
+                return KnownCounters::None;
+            };
+            let listed = list.remove(&leaving).expect("a listed client");
+            let party = Party::client(&leaving, listed.peer);
+            let now = self.reading(&listed);
+            self.visitors
+                .add_displaced(&party, |period| listed.history.in_slot(period, now));
+            if let Some(presence) = listed.presence {
+                presence.miss(self.minute());
+            }
+            index = listed.index;
+            handicap = earned;
+        }
+
+        if let Some(counters) = self.counters.get(index) {
+            counters.begin();
+        }
+        let listed = ListedClient {
+            index,
+            peer,
+            peers: Peers::from_iter([peer]),
+            handicap,
+            presence: presence.cloned(),
+            history: Box::default(),
+            sums_before: Box::default(),
+        };
+        list.insert(client, listed);
+        self.known(index)
+    }
+
+    /// The client that leaves a full list for the sender of this turn, and the handicap of the new row.
+    fn giving_way(
+        &self,
+        list: &HashMap<ClientKey, ListedClient>,
+        turn: &[Contribution<'_>; 2],
+    ) -> Option<(ClientKey, Weight)> {
+        let mut spare = lock(&self.spare);
+        let claim_of = |client: &ClientKey| Some(self.claim(list.get(client)?));
+        if let Some(found) = spare.take(claim_of) {
+            return Some(found);
+        }
+        if !spare.may_search() && !turn.iter().any(Contribution::completes_share) {
+            return None;
+        }
+
+        let claims = Vec::from_iter(
+            list.iter()
+                .map(|(client, listed)| (client, self.claim(listed))),
+        );
+        spare.search(claims.clone());
+        if let Some(found) = spare.take(claim_of) {
+            return Some(found);
+        }
+
+        let weights = claims
+            .into_iter()
+            .map(|(client, claim)| (client, claim.weight));
+        let (smallest, needed) = lightest(weights.collect(), MAX_CHATTY).expect("a full list");
+        // The listed clients have grown since the last time.
+        let [bytes, messages] = turn;
+        match (bytes.earns(needed.bytes), messages.earns(needed.messages)) {
+            (None, None) => None,
+            (bytes, messages) => Some((smallest.clone(), needed.handicap(bytes, messages))),
+        }
+    }
+
+    fn known(&self, index: usize) -> KnownCounters {
+        let owner = self.counters.get(index).map(|it| it.owner.load(Relaxed));
+        let owner = owner.unwrap_or_default();
+        KnownCounters::At {
+            index: index as u32,
+            owner,
+        }
+    }
+
+    /// Records the messages of the second that has ended.
+    pub(crate) fn end_second(&self, lasted: Duration, minute: u32) {
+        self.minute.store(minute, Relaxed);
+        lock(&self.spare).begin_second();
+        for listed in lock(&self.list).values_mut() {
+            let now = self.reading(listed);
+            listed.history.end_second(now, lasted);
+        }
+    }
+
+    /// The clients of the current slot.
+    pub(crate) fn in_slot(&self, period: Period) -> Ranked {
+        let list = lock(&self.list);
+        let rows = list.iter().map(|(client, listed)| {
+            (
+                Party::client(client, listed.peer),
+                listed.history.in_slot(period, self.reading(listed)),
+            )
+        });
+        self.visitors.in_slot(period, rows.collect())
+    }
+
+    /// Begins the next slot, and returns the clients of the one that ends.
+    pub(crate) fn end_slot(&self, period: Period) -> Ranked {
+        let mut list = lock(&self.list);
+        let rows = list.iter_mut().map(|(client, listed)| {
+            (
+                Party::client(client, listed.peer),
+                listed.history.end_slot(period),
+            )
+        });
+        self.visitors.end_slot(period, rows.collect())
+    }
+
+    /// Keeps the sums at the beginning of a period.
+    pub(crate) fn begin(&self, period: Period) {
+        for listed in lock(&self.list).values_mut() {
+            let sums = self.sums(listed);
+            for (history, sums) in listed.sums_before.iter_mut().zip(sums) {
+                history.begin(period, sums);
+            }
+            let now = self.reading(listed);
+            listed.history.begin(period, now);
+            if period == Period::Hour {
+                listed.handicap.forget(self.claim(listed).weight);
+            }
+        }
+    }
+
+    /// The messages of all listed clients, and their largest sizes by direction.
+    pub(crate) fn latest(&self) -> Vec<ClientRow> {
+        let list = lock(&self.list);
+        let clients = list.iter().map(|(client, listed)| {
+            let [sent, received] = self.sums(listed);
+            let [sent_before, received_before] = &*listed.sums_before;
+            let sums = ClientSums {
+                client: client.clone(),
+                peer: listed.peer,
+                sums: Figures {
+                    sent: sent_before.latest(sent),
+                    received: received_before.latest(received),
+                }
+                .into(),
+            };
+            let largest = self
+                .counters
+                .get(listed.index)
+                .map(|it| lock(&it.peaks).clone());
+            let missed_at = listed.presence.as_deref().map_or(0, Presence::missed_at);
+            let now = self.reading(listed);
+
+            ClientRow {
+                sums,
+                peers: listed.peers.clone(),
+                peaks: largest.unwrap_or_default(),
+                busiest: listed.history.busiest(now),
+                recent: listed
+                    .history
+                    .recent(now, may_cover(missed_at, self.minute())),
+            }
+        });
+        clients.collect()
+    }
+
+    fn sums(&self, listed: &ListedClient) -> [Sums; 2] {
+        let counters = self.counters.get(listed.index);
+        counters.map(ClientCounters::sums).unwrap_or_default()
+    }
+
+    fn reading(&self, listed: &ListedClient) -> RowReading {
+        let counters = self.counters.get(listed.index);
+        counters.map_or_else(RowReading::default, |counters| RowReading {
+            all: Loads::of_sums(counters.sums()),
+            denied: counters.denied.read(),
+        })
+    }
+
+    fn claim(&self, listed: &ListedClient) -> Claim {
+        let counted = Loads::of_sums(self.sums(listed)).total();
+        let weight = listed.handicap.plus(counted);
+        let counters = self.counters.get(listed.index);
+        let [largest_sent, _] = counters.map_or([0; 2], |it| lock(&it.peaks).sizes());
+        Claim {
+            largest_sent,
+            has_departed: listed
+                .presence
+                .as_deref()
+                .is_some_and(Presence::has_departed),
+            weight,
+            proven: weight.at_most(Weight::default().plus(counted)),
+        }
+    }
+}
+
+/// The most clients with counters. Their rows take about 1 MiB, or 4 MiB if each has messages of all sizes.
+pub(crate) const MOST_CLIENTS: usize = 512;
+/// The most of them that stay for their messages.
+const MAX_CHATTY: usize = 64;
+/// The most IP addresses of one client.
+const MAX_PEERS: usize = 8;

@@ -1,0 +1,180 @@
+//! The report's rows for addresses: their sizes from the classes, and their estimated load.
+//!
+//! A full table of classes drops the names of the smallest messages, however many these are. So a busy address also gets
+//! a row from its estimate alone. An address with several vhosts gets a part for each, which a filter shows instead.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use super::AddressReport;
+use super::collect::Reporter;
+use super::marks::{MANY_USERS, NO_USER, are_several};
+use super::observed::Observed;
+use crate::services::names::MARK;
+use crate::services::traffic::{AddressLoad, Load, SizeClass, smallest_similar};
+
+/// What is known about an address, or about its part in one vhost.
+#[derive(Default)]
+struct Sources<'a> {
+    /// The largest first.
+    classes: Vec<&'a SizeClass>,
+    estimates: Vec<&'a AddressLoad>,
+}
+
+/// The rows, the one with the largest message first.
+pub(super) fn address_rows(reporter: &Reporter<'_>) -> Vec<AddressReport> {
+    let observed = reporter.observed;
+    let estimates = estimates(observed).into_iter().flatten();
+    let mut by_address = BTreeMap::<_, Sources<'_>>::new();
+    for class in &observed.classes {
+        let name = row_name(&class.largest.address, class.prefix.as_deref());
+        by_address.entry(name).or_default().classes.push(class);
+    }
+    for estimate in estimates.clone() {
+        let name = row_name(&estimate.note.address, None);
+        by_address.entry(name).or_default().estimates.push(estimate);
+    }
+
+    let all = sum(estimates);
+    let rows = by_address.iter().filter_map(|(address, sources)| {
+        if sources.classes.is_empty() && !sources.is_busy(all) {
+            return None;
+        }
+        let mut row = sources.row(reporter, address)?;
+        let parts = sources.by_vhost();
+        if are_several(parts.keys().copied()) {
+            row.by_vhost.extend(
+                parts
+                    .values()
+                    .filter_map(|part| part.row(reporter, address)),
+            );
+        }
+        Some(row)
+    });
+
+    let mut rows = Vec::from_iter(rows);
+    rows.sort_by_key(|row| Reverse(row.largest));
+    rows
+}
+
+impl<'a> Sources<'a> {
+    fn is_busy(&self, all: Load) -> bool {
+        let own = sum(self.estimates.iter().copied());
+        own.messages > all.messages / BUSY_PART || own.bytes > all.bytes / BUSY_PART
+    }
+
+    fn by_vhost(&self) -> BTreeMap<Option<&'a str>, Self> {
+        let mut parts = BTreeMap::<_, Self>::new();
+        for &class in &self.classes {
+            parts
+                .entry(class.largest.client.vhost.as_deref())
+                .or_default()
+                .classes
+                .push(class);
+        }
+        for &estimate in &self.estimates {
+            parts
+                .entry(estimate.note.client.vhost.as_deref())
+                .or_default()
+                .estimates
+                .push(estimate);
+        }
+        parts
+    }
+
+    fn row(&self, reporter: &Reporter<'_>, address: &str) -> Option<AddressReport> {
+        let mut row = match self.classes[..] {
+            [] => {
+                let drawn = self
+                    .estimates
+                    .iter()
+                    .max_by_key(|estimate| estimate.largest)?;
+                AddressReport {
+                    largest: drawn.largest,
+                    largest_age_seconds: None,
+                    is_lower_bound: true,
+                    ..of_classes(reporter, address, &[&SizeClass::of(&drawn.note, 0)])?
+                }
+            }
+            _ => of_classes(reporter, address, &self.classes)?,
+        };
+        row.vhosts.extend(
+            self.estimates
+                .iter()
+                .filter_map(|estimate| estimate.note.client.vhost.clone()),
+        );
+
+        // Rare addresses lose their counters, so the sum for many of them would be far too low.
+        let has_several = self.classes.iter().any(|class| class.prefix.is_some());
+        row.is_estimate = estimates(reporter.observed).is_some() && !has_several;
+        row.load = row.is_estimate.then(|| sum(self.estimates.iter().copied()));
+        Some(row)
+    }
+}
+
+/// The row for the classes of one address, of which the largest comes first.
+fn of_classes(
+    reporter: &Reporter<'_>,
+    address: &str,
+    classes: &[&SizeClass],
+) -> Option<AddressReport> {
+    let mut users = Vec::new();
+    for class in classes {
+        let user = String::from(match class.largest.client.user {
+            _ if class.has_several_users => MANY_USERS,
+            Some(_) => class.largest.user().unwrap_or("(unverified user)"),
+            None => NO_USER,
+        });
+        if !users.contains(&user) {
+            users.push(user);
+        }
+    }
+
+    let largest = &classes.first()?.largest;
+    let limit = reporter.limit(largest);
+    let similar = classes
+        .iter()
+        .filter(|class| smallest_similar(class.largest.size) == smallest_similar(largest.size));
+    Some(AddressReport {
+        address: address.to_owned(),
+        users,
+        vhosts: classes
+            .iter()
+            .filter_map(|class| class.largest.client.vhost.clone())
+            .collect(),
+        largest: largest.size,
+        largest_age_seconds: similar
+            .map(|class| class.last_seen.elapsed().as_secs())
+            .min(),
+        limit: limit.size.0,
+        rule: limit.rule.to_string(),
+        limit_percent: None,
+        over_limit: classes.iter().map(|class| class.over_limit).sum(),
+        is_lower_bound: false,
+        load: None,
+        is_estimate: false,
+        by_vhost: Vec::new(),
+        found_by: Vec::new(),
+        refusals: Vec::new(),
+    })
+}
+
+fn estimates(observed: &Observed) -> Option<&[AddressLoad]> {
+    observed.live.as_ref()?.addresses.as_deref()
+}
+
+/// `prefix` is the beginning of all addresses, if there are several.
+fn row_name(address: &str, prefix: Option<&str>) -> String {
+    match prefix {
+        None if !address.is_empty() => address.to_owned(),
+        _ => format!("{}{MARK}", prefix.unwrap_or_default()),
+    }
+}
+
+fn sum<'a>(estimates: impl Iterator<Item = &'a AddressLoad>) -> Load {
+    estimates.fold(Load::default(), |sum, estimate| sum.plus(estimate.load))
+}
+
+/// An address with more than this part of the messages or the bytes always has a row. It is well below a tenth, so that
+/// the error of an estimate hides no such address.
+const BUSY_PART: u64 = 32;

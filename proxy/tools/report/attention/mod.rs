@@ -1,0 +1,397 @@
+//! What needs attention: the short list with which the terminal and the page begin.
+//!
+//! One row stands for all refusals of a sender, or for all problems of a kind or of a rule.
+//! A sender is a user, or a client without one.
+
+mod problems;
+#[cfg(test)]
+mod tests;
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use gate::Direction;
+use serde::Serialize;
+
+use super::links::linked;
+use super::marks::{Standing, percent};
+use super::recency::Recency;
+use super::search::FoundBy;
+use super::{FullReport, GroupDirection, GroupReport, Mark};
+use crate::services::traffic::Outdated;
+use crate::tools::shared::text::{bytes, count, exact_limit};
+
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct Attention {
+    pub(crate) kind: Concern,
+    pub(crate) severity: Severity,
+    pub(crate) recency: Recency,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) outdated: Option<Outdated>,
+    /// A sender or a rule; empty for a problem of the whole site.
+    pub(crate) name: String,
+    /// What the views show instead of that name, which may be that of a whole fleet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) who: Option<String>,
+    pub(crate) summary: String,
+    pub(crate) detail: String,
+    pub(crate) count: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) age_seconds: Option<u64>,
+    #[serde(flatten)]
+    pub(crate) largest: Option<Measured>,
+    /// The rule of that limit, or the one that has caused the problems.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) rule: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) row: Option<RowIndex>,
+    /// Indexes into `oversized`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) refusals: Vec<usize>,
+    /// Indexes into `problems`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) problems: Vec<usize>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) found_by: FoundBy,
+    /// The refusals or the problems in each vhost, if there are several.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) by_vhost: Vec<Self>,
+    /// Whether one of its refusals stands for several clients.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) several_clients: bool,
+    /// Whether an earlier entry has its problems too, so that the views skip it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_duplicate: bool,
+}
+
+/// The most urgent first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Concern {
+    #[default]
+    Problem,
+    Refused,
+    #[serde(rename = "dry run")]
+    DryRun,
+    #[serde(rename = "too low")]
+    TooLow,
+    Near,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Severity {
+    Alarm,
+    #[default]
+    Warning,
+}
+
+/// The size of a message beside its limit.
+#[derive(Debug, Serialize)]
+pub(crate) struct Measured {
+    pub(super) size: u64,
+    limit: u64,
+}
+
+/// A row of one of the report's tables.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(tag = "table", content = "index", rename_all = "snake_case")]
+pub(crate) enum RowIndex {
+    ByUser(usize),
+    ByClient(usize),
+    Rules(usize),
+}
+
+/// The list for a report whose rows have their marks and links, the most urgent first.
+pub(super) fn attention(full: &FullReport) -> Vec<Attention> {
+    let mut list = problems::findings(full);
+    for direction in Direction::ALL {
+        let of_senders = senders(full).flat_map(|(index, row)| {
+            let rows = of_sender(full, row, direction).into_iter();
+            rows.map(move |whole| {
+                let parts = row
+                    .by_vhost
+                    .iter()
+                    .flat_map(|part| of_sender(full, part, direction));
+                let parts =
+                    parts.filter(|part| part.kind == whole.kind && !part.refusals.is_empty());
+                Attention {
+                    row: Some(index),
+                    by_vhost: parts
+                        .map(|part| Attention {
+                            row: Some(index),
+                            ..part
+                        })
+                        .collect(),
+                    ..whole
+                }
+            })
+        });
+        list.extend(of_senders);
+        list.extend(of_unlisted_senders(full, direction));
+    }
+
+    list.extend(other_marked_rules(full, &list));
+
+    list.sort_by_key(|entry| {
+        let percent = entry
+            .largest
+            .as_ref()
+            .and_then(|largest| percent(largest.size, largest.limit));
+        (
+            entry.recency,
+            entry.severity,
+            entry.kind,
+            Reverse(entry.count),
+            Reverse(percent),
+        )
+    });
+    list.extend(problems::hidden_kinds(full, &list));
+    list
+}
+
+fn senders(full: &FullReport) -> impl Iterator<Item = (RowIndex, &GroupReport)> {
+    let users = full
+        .by_user
+        .iter()
+        .enumerate()
+        .filter(|(_, it)| it.user.is_some());
+    let clients = full
+        .by_client
+        .iter()
+        .enumerate()
+        .filter(|(_, it)| it.user.is_none());
+    users
+        .map(|(at, it)| (RowIndex::ByUser(at), it))
+        .chain(clients.map(|(at, it)| (RowIndex::ByClient(at), it)))
+}
+
+/// The refusals of a sender with a row, or else whether it is near its limit.
+fn of_sender(full: &FullReport, row: &GroupReport, direction: Direction) -> Vec<Attention> {
+    let way = row.way(direction);
+    let counted = way.traffic.latest.hour.refused;
+    let listed = over_limit(full, &row.name, direction, &row.refusals, Some(way));
+    let (kind, count) = match way.standing {
+        _ if !listed.is_empty() => return listed,
+        // Other senders have pushed its refusals out of the list.
+        Some(Standing::Over) if counted > 0 && full.unlisted_oversized > 0 => {
+            match way.denied.map(|denied| denied.hour.messages) {
+                Some(denied @ 1..) => (Concern::Refused, denied),
+                None if !full.report.dry_run => (Concern::Refused, counted),
+                _ => (Concern::DryRun, counted),
+            }
+        }
+        Some(Standing::Over) if !way.largest_was_over => (Concern::TooLow, 0),
+        Some(Standing::Near) => (Concern::Near, 0),
+        _ => return Vec::new(),
+    };
+
+    let largest = Measured {
+        size: way.largest,
+        limit: way.traffic.limit,
+    };
+    // Refusals that the list has lost are older than its newest one.
+    let newest = full.oversized.first().filter(|_| count > 0);
+    let age = newest.map(|entry| entry.message.age_seconds);
+    let has_ended = age.is_some_and(|age| Recency::of_age(full, age) == Recency::Ended);
+    vec![Attention {
+        recency: match has_ended {
+            true => Recency::Ended,
+            false => Recency::Recent,
+        },
+        outdated: has_ended.then_some(Outdated::Ended),
+        age_seconds: way.largest_age_seconds,
+        ..about_size(
+            kind,
+            &row.name,
+            direction,
+            count,
+            largest,
+            &way.traffic.rule,
+        )
+    }]
+}
+
+fn of_unlisted_senders(full: &FullReport, direction: Direction) -> Vec<Attention> {
+    let taken = BTreeSet::from_iter(senders(full).flat_map(|(_, row)| &row.refusals));
+    let mut by_name = BTreeMap::<_, Vec<_>>::new();
+    for (at, entry) in full
+        .oversized
+        .iter()
+        .enumerate()
+        .filter(|(at, _)| !taken.contains(at))
+    {
+        let client = &entry.message.client;
+        by_name
+            .entry(client.user.as_ref().unwrap_or(&client.name))
+            .or_default()
+            .push(at);
+    }
+    by_name
+        .iter()
+        .flat_map(|(name, entries)| over_limit(full, name, direction, entries, None))
+        .collect()
+}
+
+/// A row for the refusals among these entries of `oversized`, and one for those of a dry run.
+/// `way` is from the sender's row.
+fn over_limit(
+    full: &FullReport,
+    name: &str,
+    direction: Direction,
+    entries: &[usize],
+    way: Option<&GroupDirection>,
+) -> Vec<Attention> {
+    let mut by_kind = BTreeMap::<_, Vec<_>>::new();
+    for (&at, entry) in entries.iter().zip(linked(&full.oversized, entries)) {
+        if entry.message.way() == direction {
+            let kind = if entry.dry_run {
+                Concern::DryRun
+            } else {
+                Concern::Refused
+            };
+            by_kind.entry(kind).or_default().push(at);
+        }
+    }
+
+    // The list drops entries, and others count on for months. The row is exact, but a snapshot does not tell the two kinds apart.
+    let has_one_kind = by_kind.len() == 1;
+    let exact = |kind| {
+        let over_limit = way?.traffic.latest.hour.refused;
+        match (way?.denied, kind) {
+            (None, _) => has_one_kind.then_some(over_limit),
+            (Some(denied), Concern::Refused) => Some(denied.hour.messages),
+            (Some(denied), _) => over_limit.checked_sub(denied.hour.messages),
+        }
+    };
+
+    let rows = by_kind.into_iter().filter_map(|(kind, refusals)| {
+        let messages = linked(&full.oversized, &refusals).map(|it| &it.message);
+        // The list has the newest first.
+        let latest = full.oversized.get(*refusals.first()?)?;
+        // The largest message may have met another rule, which does not explain what is refused now.
+        let rule = &latest.message.rule;
+        let under_rule = messages.clone().filter(|it| it.rule == *rule);
+        let has_other_rules = messages.clone().any(|it| it.rule != *rule);
+        let largest = under_rule.max_by_key(|it| it.size)?;
+        let largest = Measured {
+            size: largest.size,
+            limit: latest.message.limit,
+        };
+
+        let listed = messages
+            .clone()
+            .map(|it| it.messages)
+            .fold(0, u64::saturating_add);
+        let several_clients = linked(&full.oversized, &refusals).any(|entry| entry.several_clients);
+
+        let mut entry = Attention {
+            several_clients,
+            recency: Recency::of_refusal(full, latest),
+            outdated: latest.outdated,
+            age_seconds: messages.map(|it| it.age_seconds).min(),
+            refusals,
+            ..about_size(
+                kind,
+                name,
+                direction,
+                exact(kind).filter(|count| *count > 0).unwrap_or(listed),
+                largest,
+                rule,
+            )
+        };
+        if has_other_rules {
+            entry.detail += "; earlier ones met other limits";
+        }
+        Some(entry)
+    });
+    rows.collect()
+}
+
+/// The marked rules that no row of the list names. A sender's row only knows the rule of its largest message.
+fn other_marked_rules(full: &FullReport, list: &[Attention]) -> Vec<Attention> {
+    let named = BTreeSet::from_iter(list.iter().flat_map(|entry| &entry.rule));
+    let others = full
+        .rules
+        .iter()
+        .enumerate()
+        .filter(|(_, rule)| !named.contains(&rule.rule));
+
+    let rows = others.filter_map(|(at, rule)| {
+        let kind = match rule.mark? {
+            Mark::Near => Concern::Near,
+            Mark::TooLow => Concern::TooLow,
+        };
+        let size = rule.recent_largest.unwrap_or(rule.largest);
+        let largest = Measured {
+            size,
+            limit: rule.limit,
+        };
+        Some(Attention {
+            row: Some(RowIndex::Rules(at)),
+            detail: format!("{} of {}", bytes(size), exact_limit(rule.limit)),
+            ..about_size(
+                kind,
+                without_flag(&rule.rule),
+                Direction::ToBroker,
+                0,
+                largest,
+                &rule.rule,
+            )
+        })
+    });
+
+    rows.collect()
+}
+
+fn about_size(
+    kind: Concern,
+    name: &str,
+    direction: Direction,
+    messages: u64,
+    largest: Measured,
+    rule: &str,
+) -> Attention {
+    let (noun, limit) = match (direction, messages) {
+        (Direction::ToBroker, _) => ("", "limit"),
+        (Direction::ToClient, 1) => (" delivery", "receive limit"),
+        (Direction::ToClient, _) => (" deliveries", "receive limit"),
+    };
+    let (severity, summary) = match kind {
+        Concern::Refused => (
+            Severity::Alarm,
+            format!("{}{noun} refused", count(messages)),
+        ),
+        Concern::DryRun => (
+            Severity::Warning,
+            format!("{}{noun} over in dry run", count(messages)),
+        ),
+        Concern::TooLow => (Severity::Warning, format!("{limit} too low")),
+        Concern::Near => (Severity::Warning, format!("near its {limit}")),
+        Concern::Problem => unreachable!("a problem has no size"),
+    };
+
+    let source = match rule {
+        "--max-message-size" | "--max-receive-size" => {
+            format!("the default is {}", exact_limit(largest.limit))
+        }
+        rule => format!("the rule is {}", without_flag(rule)),
+    };
+    let bound = if messages > 1 { "up to " } else { "" };
+
+    Attention {
+        kind,
+        severity,
+        name: name.to_owned(),
+        summary,
+        detail: format!("{bound}{}; {source}", bytes(largest.size)),
+        count: messages,
+        largest: Some(largest),
+        rule: Some(rule.to_owned()),
+        ..Attention::default()
+    }
+}
+
+fn without_flag(rule: &str) -> &str {
+    rule.strip_prefix("--limit ").unwrap_or(rule)
+}

@@ -1,0 +1,448 @@
+//! Builds the report from observations and the limits in force.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::ops::Add;
+use std::sync::Arc;
+use std::time::Duration;
+
+use gate::policy::{Direction, Limit, Mode, Policy};
+use gate::protocols::{Advertise, Settings};
+use gate::{Histogram, VerdictKind};
+
+use super::address_rows::address_rows;
+use super::marks::{Enforcement, with_marks};
+use super::observed::{Observed, Oversized};
+use super::rows::Rows;
+use super::search::Search;
+use super::timeline::{Rate, slots};
+use super::{
+    ClientName, Count, DirectionReport, FullReport, LiveReport, MessageReport, OtherLimit,
+    OtherRefusal, OtherRefusals, OversizedReport, RemoteGuestReport,
+};
+use crate::services::names::ClientKey;
+use crate::services::traffic::sizes::replay::Judge;
+use crate::services::traffic::{
+    ByDirection, ClientRow, ClientSums, Figures, Latest, MOST_CLIENTS, MOST_MESSAGES, Note,
+    NotedMessage, Peak, Peaks, ProblemKind, ProblemReport, Sums,
+};
+use crate::tools::shared::text::window_text;
+use crate::tools::shared::watch_time;
+use crate::tools::suggest::{Suggested, Watched, suggest};
+
+/// Whether a report contains the suggested limits file. With many rules, that costs more than all other facts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Suggestion {
+    Included,
+    Omitted,
+}
+
+/// The report on some observations.
+pub(crate) fn full_report(
+    mut observed: Observed,
+    settings: &Settings,
+    suggestion: Suggestion,
+) -> FullReport {
+    let policy = &settings.policy;
+    observed.clients.sort_by_cached_key(|row| {
+        let bytes = row.sums.sums.iter().map(|[_, day]| u128::from(day.bytes));
+        Reverse(bytes.sum::<u128>())
+    });
+
+    for rule in observed
+        .rules
+        .iter_mut()
+        .filter(|it| it.sizes.iter().next().is_some())
+    {
+        rule.recent_largest = Some(rule.sizes.largest_recent());
+        let age = rule.sizes.age_of(rule.largest).filter(|_| rule.largest > 0);
+        rule.largest_age_seconds = age.map(|it| it.as_secs());
+    }
+
+    let mut limits = policy
+        .usage()
+        .filter(|usage| usage.direction == Direction::ToBroker);
+    let advertises_limits = settings.advertise == Advertise::Largest
+        && policy.mode() == Mode::Enforce
+        && limits.any(|it| it.limit.size.0 > 0);
+    let now = Reporter {
+        advertises_limits,
+        policy,
+        judge: Judge::new(policy),
+        defaults: ByDirection::new(|direction| {
+            let usage = policy.usage().filter(|usage| usage.direction == direction);
+            usage.last().expect("a default").limit
+        }),
+        observed: &observed,
+    };
+
+    let oversized = Vec::from_iter(observed.oversized.iter().map(oversized));
+    let [sent, received] =
+        Direction::ALL.map(|direction| now.direction(direction, *observed.all.of(direction)));
+    let rows = Rows(&now);
+    let (clients, by_client) = rows.clients();
+    let suggested = match suggestion {
+        Suggestion::Included => now.suggest(),
+        Suggestion::Omitted => Suggested::default(),
+    };
+
+    with_marks(FullReport {
+        has_users: false,
+        has_vhosts: false,
+        enforcement: Enforcement::default(),
+        attention: Vec::new(),
+        full_tables: Vec::new(),
+        no_match_notes: Vec::new(),
+        blocked_reason: None,
+        search: Search::default(),
+        denied: observed.live.as_ref().map(|live| live.denied),
+        report: LiveReport {
+            version: observed.version.clone(),
+            listen: observed.listen.clone(),
+            uptime_seconds: observed.uptime.as_secs(),
+            covered_seconds: observed.covered.map(|covered| covered.as_secs()),
+            broker_reachable: observed.is_broker_reachable,
+            dry_run: observed.is_dry_run,
+            connections: observed.connections,
+            refused: oversized.iter().map(|it| it.message.clone()).collect(),
+            largest: observed
+                .largest
+                .iter()
+                .map(|it| now.large_message(it))
+                .collect(),
+            sent: sent.0,
+            received: received.0,
+            clients,
+        },
+        remote_guest: remote_guest(&observed.problems),
+        advertises_limits,
+        by_user: rows.users(),
+        by_address: address_rows(&now),
+        by_client,
+        counted_clients: observed.clients.len(),
+        exact_from: [sent.1, received.1],
+        reload_age_seconds: observed.since_reload.map(|age| age.as_secs()),
+        suggestion: suggested.file,
+        suggestion_summary: suggested.summary,
+        suggestion_warnings: suggested.warnings,
+        unlisted_oversized: unlisted_oversized(&observed),
+        oversized,
+        now: observed.timeline.as_ref().map(|timeline| {
+            ByDirection::new(|direction| Rate::of(*timeline.recent.of(direction), timeline))
+        }),
+        timeline: observed
+            .timeline
+            .as_ref()
+            .map(|timeline| slots(timeline, observed.clients.len())),
+        started_at: observed
+            .timeline
+            .as_ref()
+            .map(|timeline| timeline.clock.seconds_at(Duration::ZERO)),
+        has_earlier_sizes: observed.earlier_starts.is_some(),
+        rules: observed.rules,
+        unlisted_rules: observed.unlisted_rules,
+        problems: observed.problems,
+        sources: observed.sources,
+    })
+}
+
+pub(super) struct Reporter<'a> {
+    pub(super) policy: &'a Arc<Policy>,
+    judge: Judge,
+    defaults: ByDirection<&'a Limit>,
+    pub(super) advertises_limits: bool,
+    /// Its clients are sorted, the one with the most bytes first.
+    pub(super) observed: &'a Observed,
+}
+
+impl Reporter<'_> {
+    fn suggest(&self) -> Suggested {
+        let observed = self.observed;
+        let sources = observed.sources.iter().map(|source| {
+            let until = format!(", until {}", source.taken);
+            (
+                source.node.as_str(),
+                Duration::from_secs(source.watched_seconds),
+                until,
+            )
+        });
+        let own = observed
+            .sources
+            .is_empty()
+            .then(|| ("sizegate", observed.watched(), String::new()));
+        let heads = sources.chain(own).map(|(node, time, until)| {
+            format!("{node} has watched for {}{until}.", time_text(time))
+        });
+
+        let watched = Watched {
+            classes: &observed.classes,
+            earlier_classes: &observed.earlier_classes,
+            seconds: watch_time::longest(observed.sources.iter())
+                .unwrap_or(observed.watched().as_secs()),
+            deliveries: &observed.deliveries,
+            job_copies: &observed.job_copies,
+            clients: &Vec::from_iter(observed.clients.iter().map(|row| row.sums.clone())),
+            problems: &observed.problems,
+            sources: &Vec::from_iter(heads.chain(observed.window.map(window_text))),
+            warnings: &observed.warnings,
+        };
+        suggest(&watched, self.policy)
+    }
+
+    /// The limit in force: the one that the gate applied, unless there has been a reload since.
+    pub(super) fn limit(&self, note: &Note) -> Limit {
+        match note.reloads == self.observed.reloads {
+            true => note.applied(),
+            false => self.judge.limit(note),
+        }
+    }
+
+    /// One of the largest messages, with the limit in force if a table still has its note.
+    fn large_message(&self, large: &NotedMessage) -> MessageReport {
+        let mut report = message(large);
+        let mut notes = self
+            .observed
+            .notes()
+            .filter(|it| it.size == large.size && it.direction == large.direction);
+        if let Some(note) =
+            notes.find(|it| it.client == large.client && it.address == large.address)
+        {
+            let limit = self.limit(note);
+            report.limit = limit.size.0;
+            report.rule = limit.rule.to_string();
+        }
+        report
+    }
+
+    /// The limit of the largest message of a user or client. Once it has sent under newer limits, those are shown.
+    pub(super) fn peak_limit(&self, peak: &Peak) -> Limit {
+        let (largest, recent) = (&peak.largest.note, &peak.recent.note);
+        // The gate's own verdict is better than a second lookup, because the gate also knew the token.
+        if (&largest.client, &largest.address) == (&recent.client, &recent.address) {
+            self.limit(recent)
+        } else {
+            self.judge.limit(largest)
+        }
+    }
+
+    /// The limit for messages without an address, and whether it applies to all others too.
+    pub(super) fn general(&self, peaks: &Peaks, direction: Direction) -> Option<(Limit, bool)> {
+        let any = Direction::ALL.into_iter().find_map(|it| peaks.of(it))?;
+        let limits = any.recent.note.limits(self.policy);
+        Some(match peaks.of(direction).map(|it| &it.recent.note) {
+            Some(it)
+                if it.reloads == self.observed.reloads && !limits.heeds_addresses(direction) =>
+            {
+                (it.applied(), true)
+            }
+            _ => (
+                limits.limit(direction, b"").clone(),
+                !limits.heeds_addresses(direction),
+            ),
+        })
+    }
+
+    /// For each other default, the messages that it would refuse of these clients, without zeros at the end.
+    pub(super) fn over_other_limits(
+        &self,
+        clients: &[&ClientRow],
+        direction: Direction,
+    ) -> Latest<Vec<u64>> {
+        let default = self.defaults.of(direction);
+        let affected = clients.iter().filter(|row| {
+            self.general(&row.peaks, direction)
+                .is_some_and(|(limit, is_everywhere)| is_everywhere && limit == **default)
+        });
+        let all = affected.fold(Figures::<Sums>::default(), |all, row| {
+            all.join(row.sums.figures(), Sums::add)
+        });
+        all.of(direction).map(|sums| {
+            let counts = Histogram::BOUNDS.into_iter().map(|limit| sums.above(limit));
+            counts.take_while(|count| *count > 0).collect()
+        })
+    }
+
+    /// All messages in one direction, and the smallest other limit with exact refusals.
+    ///
+    /// The gate reports the rule only of messages over their limit. For all others, it follows from the client,
+    /// unless that has rules by address or is not listed.
+    fn direction(&self, direction: Direction, all: Latest<Sums>) -> (DirectionReport, u64) {
+        let usage = self.policy.usage().filter(|it| it.direction == direction);
+        let rules = usage.count() - 1;
+        let default = *self.defaults.of(direction);
+
+        let mut affected = Vec::new();
+        let mut exempt = Vec::new();
+        let mut is_exact = self.observed.clients.len() < MOST_CLIENTS;
+        for ClientRow {
+            sums: client,
+            peaks,
+            ..
+        } in &self.observed.clients
+        {
+            match self.general(peaks, direction) {
+                Some((limit, _)) if limit != *default => exempt.push(client),
+                Some((_, true)) => affected.push(client),
+                _ => is_exact = false,
+            }
+        }
+        let is_exact = is_exact || rules == 0;
+
+        let known_from = Some(default.size.0)
+            .filter(|&size| size > 0)
+            .unwrap_or(u64::MAX);
+        let over_default = *self.observed.over_default.of(direction);
+
+        let refusals = |limit: u64, span: fn(Latest<Sums>) -> Sums, covered: Duration| {
+            let of = |client: &ClientSums| span(*client.figures().of(direction));
+            let rest = exempt
+                .iter()
+                .fold(span(all), |rest, client| rest - of(client));
+            let has_reload = self.observed.since_reload.is_some_and(|age| age <= covered);
+            let messages = if is_exact || has_reload && limit < known_from {
+                rest.above(limit)
+            } else {
+                // A reload forgets the messages over the default, but the listed clients still have theirs.
+                let known = known_from.max(limit);
+                let listed = affected.iter().map(|client| of(client).above(known)).sum();
+                rest.above(limit) - rest.above(known) + span(over_default).above(known).max(listed)
+            };
+
+            OtherRefusals {
+                messages,
+                clients: most_refused(
+                    affected
+                        .iter()
+                        .map(|&client| (of(client).above(limit), client)),
+                ),
+            }
+        };
+
+        let Latest { hour, day } = self.observed.covered;
+        let other_limits = Histogram::BOUNDS.map(|limit| OtherLimit {
+            limit,
+            sizes: all.map(|sums| sums.up_to(limit)),
+            refused: Latest {
+                hour: refusals(limit, |spans| spans.hour, hour),
+                day: refusals(limit, |spans| spans.day, day),
+            },
+        });
+
+        let report = DirectionReport {
+            limit: default.size.0,
+            rule: default.rule.to_string(),
+            latest: all.map(count),
+            other_limits: other_limits.into(),
+        };
+        (report, if is_exact { 0 } else { known_from })
+    }
+}
+
+/// The messages over their limit in the last hour that a full list has dropped.
+fn unlisted_oversized(observed: &Observed) -> u64 {
+    if observed.oversized.len() < MOST_MESSAGES {
+        return 0;
+    }
+    let all = observed.all.sent.hour.refused + observed.all.received.hour.refused;
+    all.saturating_sub(
+        observed
+            .oversized
+            .iter()
+            .map(|it| it.message.messages)
+            .sum(),
+    )
+}
+
+/// The problem of remote guests, which the report also has under a key of its own.
+fn remote_guest(problems: &[ProblemReport]) -> Option<RemoteGuestReport> {
+    let problem = problems
+        .iter()
+        .find(|it| it.is(&ProblemKind::RemoteGuest))?;
+    Some(RemoteGuestReport {
+        logins: problem.count,
+        peer: problem.peer?,
+        age_seconds: problem.age_seconds,
+    })
+}
+
+pub(super) fn name(key: ClientKey, peer: IpAddr) -> ClientName {
+    let name = match (&key.user, &key.client) {
+        (Some(user), Some(client)) if user != client => format!("{user} {client}"),
+        (Some(name), _) | (None, Some(name)) => name.clone(),
+        (None, None) => peer.to_string(),
+    };
+    ClientName {
+        name,
+        vhost: key.vhost,
+        user: key.user,
+        client: key.client,
+        peer,
+    }
+}
+
+fn oversized(oversized: &Oversized) -> OversizedReport {
+    OversizedReport {
+        message: message(&oversized.message),
+        dry_run: oversized.verdict == VerdictKind::WouldDeny,
+        several_clients: oversized.has_several_clients,
+        outdated: None,
+        found_by: Vec::new(),
+        node: oversized.node.clone(),
+    }
+}
+
+fn message(message: &NotedMessage) -> MessageReport {
+    MessageReport {
+        client: name(message.client.clone(), message.peer),
+        direction: message.direction.as_str().to_owned(),
+        address: message.address.clone(),
+        size: message.size,
+        limit: message.limit,
+        rule: message.rule.to_string(),
+        messages: message.messages,
+        is_repeated: message.same_size >= REPEATED,
+        age_seconds: message.at.elapsed().as_secs(),
+    }
+}
+
+pub(super) fn count(sums: Sums) -> Count {
+    Count {
+        messages: sums.messages(),
+        bytes: sums.bytes,
+        refused: sums.refused,
+    }
+}
+
+/// The clients with the most messages. Several clients of a user appear together under the user's name.
+fn most_refused<'a>(clients: impl Iterator<Item = (u64, &'a ClientSums)>) -> Vec<OtherRefusal> {
+    let mut users = BTreeMap::<_, OtherRefusal>::new();
+    for (messages, sums) in clients.filter(|(messages, _)| *messages > 0) {
+        let ClientName { name, user, .. } = name(sums.client.clone(), sums.peer);
+        let user = user.unwrap_or_else(|| name.clone());
+        users
+            .entry(user.clone())
+            .and_modify(|it| (it.name, it.messages) = (user, it.messages + messages))
+            .or_insert(OtherRefusal { name, messages });
+    }
+    let mut users: Vec<_> = users.into_values().collect();
+    users.sort_by_key(|it| Reverse(it.messages));
+    users.truncate(MOST_NAMED);
+    users
+}
+
+/// A time such as `3h 12m`. Seconds matter only in the first minute.
+fn time_text(time: Duration) -> String {
+    let seconds = time.as_secs();
+    let rounded = if seconds < 60 {
+        seconds
+    } else {
+        seconds - seconds % 60
+    };
+    humantime::format_duration(Duration::from_secs(rounded)).to_string()
+}
+
+/// Messages in a row with the same size that may be one message.
+const REPEATED: u64 = 10;
+/// The most clients that are named for each other limit.
+const MOST_NAMED: usize = 5;

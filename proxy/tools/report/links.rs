@@ -1,0 +1,150 @@
+//! Finds the refusals and the problems that belong to each user, client and address.
+
+use std::collections::HashMap;
+
+use gate::Direction;
+
+use super::marks::NO_USER;
+use super::search::parts;
+use super::{AddressReport, ClientName, FullReport, GroupReport, MessageReport};
+use crate::services::names::MARK;
+use crate::services::traffic::ProblemReport;
+
+/// Gives each row its single names, and the indexes of its refusals and problems.
+pub(super) fn link_rows(full: &mut FullReport) {
+    let oversized = &full.oversized;
+    let problems = &full.problems;
+    let in_vhost = |refusals: &[usize], vhost: Option<&String>| {
+        let is_in_vhost = |at: &usize| {
+            oversized
+                .get(*at)
+                .is_some_and(|entry| entry.message.client.vhost.as_ref() == vhost)
+        };
+        refusals.iter().copied().filter(is_in_vhost).collect()
+    };
+
+    // Up to 0.1.10, no problem has a vhost.
+    let knows_vhosts =
+        full.started_at.is_some() || problems.iter().any(|problem| problem.vhost.is_some());
+    let shares_vhost = |problem: &ProblemReport, row: &GroupReport| {
+        !knows_vhosts || problem.vhost.as_ref() == row.vhosts.first()
+    };
+
+    for row in &mut full.by_user {
+        row.user = Some(row.name.clone()).filter(|it| it != NO_USER);
+        row.refusals = indexes(oversized, |entry| entry.message.client.user == row.user);
+        row.problems = indexes(problems, |problem| {
+            problem.client.is_some() && problem.client == row.user
+        });
+        for part in &mut row.by_vhost {
+            part.user.clone_from(&row.user);
+            part.problems = indexes(problems, |problem| {
+                problem.client.is_some()
+                    && problem.client == row.user
+                    && shares_vhost(problem, part)
+            });
+            part.refusals = in_vhost(&row.refusals, part.vhosts.first());
+        }
+    }
+
+    let clients = full.report.clients.iter().map(|it| &it.client);
+    let clients: HashMap<_, _> = clients
+        .map(|names| ((&names.name, names.user.is_none()), names))
+        .collect();
+    for row in &mut full.by_client {
+        // Before 0.1.9, only `clients` had the single names.
+        if row.user.is_none()
+            && row.client.is_none()
+            && let Some(names) = clients.get(&(&row.name, row.is_anonymous))
+        {
+            row.user = names.user.clone();
+            row.client = names.client.clone();
+        }
+
+        row.refusals = indexes(oversized, |entry| has_part_in(row, &entry.message));
+        row.problems = indexes(problems, |problem| match &problem.client {
+            Some(_) if problem.client_id.is_some() && problem.client_id != row.client => false,
+            Some(name) => {
+                Some(name) == row.user.as_ref().or(row.client.as_ref())
+                    && shares_vhost(problem, row)
+            }
+            // Many clients may share an IP address, so it only counts for a client without another name.
+            None => problem
+                .peer
+                .is_some_and(|peer| row.name.parse() == Ok(peer)),
+        });
+    }
+
+    let busiest = busiest_addresses(&full.by_address);
+    for row in full.by_user.iter_mut().chain(&mut full.by_client) {
+        let key = (row.user.as_deref().unwrap_or(NO_USER), row.vhosts.first());
+        let is_sender = row.sent.traffic.latest.hour.messages > 0 && row.by_vhost.is_empty();
+        let address = busiest.get(&key).filter(|_| is_sender);
+        row.busiest_address = address.map(|address| (*address).clone());
+    }
+
+    for row in full.by_address.iter_mut().filter(|it| it.over_limit > 0) {
+        row.refusals = indexes(oversized, |entry| {
+            let address = &entry.message.address;
+            let is_below = row
+                .address
+                .strip_suffix(MARK)
+                .is_some_and(|start| address.starts_with(start));
+            entry.message.way() == Direction::ToBroker && (is_below || *address == row.address)
+        });
+        for part in &mut row.by_vhost {
+            part.refusals = in_vhost(&row.refusals, part.vhosts.first());
+        }
+    }
+}
+
+/// For each user and vhost, the address with the most messages among those to which that user sends.
+fn busiest_addresses(rows: &[AddressReport]) -> HashMap<(&str, Option<&String>), &String> {
+    let messages = |row: &&AddressReport| row.load.map_or(0, |load| load.messages);
+    let rows = rows.iter().flat_map(|row| parts(row, &row.by_vhost));
+    let mut rows = Vec::from_iter(rows.filter(|row| messages(row) > 0));
+    rows.sort_by_key(messages);
+
+    // A busier address replaces those before it.
+    let mut busiest = HashMap::new();
+    for row in rows {
+        for user in &row.users {
+            busiest.insert((user.as_str(), row.vhosts.first()), &row.address);
+        }
+    }
+    busiest
+}
+
+/// Whether a row of `by_client` is that of this client.
+pub(crate) fn is_row_of(row: &GroupReport, client: &ClientName) -> bool {
+    row.name == client.name && has_user_of(row, client)
+}
+
+fn has_user_of(row: &GroupReport, client: &ClientName) -> bool {
+    // Early versions have no vhosts in their rows.
+    row.user == client.user
+        && (row.vhosts.is_empty() || row.vhosts.first() == client.vhost.as_ref())
+}
+
+/// An entry for several clients of a user has no client id. It belongs to each of them that has had a refusal.
+fn has_part_in(row: &GroupReport, message: &MessageReport) -> bool {
+    let client = &message.client;
+    let is_shared = client.user.is_some() && client.client.is_none();
+    let has_refusals = row.way(message.way()).traffic.latest.hour.refused > 0;
+    is_row_of(row, client) || is_shared && has_refusals && has_user_of(row, client)
+}
+
+pub(crate) fn indexes<T>(list: &[T], is_meant: impl Fn(&T) -> bool) -> Vec<usize> {
+    let all = list.iter().enumerate();
+    all.filter(|(_, it)| is_meant(it))
+        .map(|(at, _)| at)
+        .collect()
+}
+
+/// The entries of a list at some indexes.
+pub(crate) fn linked<'a, T>(
+    list: &'a [T],
+    indexes: &'a [usize],
+) -> impl Iterator<Item = &'a T> + Clone {
+    indexes.iter().filter_map(|&at| list.get(at))
+}

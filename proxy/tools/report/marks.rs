@@ -1,0 +1,225 @@
+//! The conclusions that both the terminal and the page show. They are part of the report, so each is drawn only here.
+
+use std::collections::HashSet;
+
+use gate::internal::RuleName;
+use serde::{Deserialize, Serialize};
+
+use super::attention::attention;
+use super::links::link_rows;
+use super::recency::mark_outdated;
+use super::search::index_rows;
+use super::{FullReport, GroupDirection, GroupReport, Mark, RuleReport, SPAN_SECONDS};
+use crate::services::names::MARK;
+use crate::services::telemetry::Restraint;
+use crate::services::traffic::{
+    Latest, MARKED, MAX_COUNTED, MAX_USERS, MOST_CLIENTS, MOST_MESSAGES, ProblemKind, ProblemReport,
+};
+use crate::tools::shared::text::is_near;
+
+/// Whether sizegate refuses anything.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub(crate) enum Enforcement {
+    #[serde(rename = "enforced")]
+    Enforced,
+    #[serde(rename = "dry run")]
+    DryRun,
+    #[default]
+    #[serde(rename = "no limits")]
+    NoLimits,
+}
+
+/// How the largest message of a user or a client compares with its limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Standing {
+    Near,
+    Over,
+}
+
+/// The report with all fields that follow from its figures.
+pub(crate) fn with_marks(mut full: FullReport) -> FullReport {
+    // `--rate user:a=0` is a message rate and a byte rate, whose rows would look the same.
+    let mut unlimited = HashSet::new();
+    for rule in &mut full.rules {
+        rule.is_duplicate =
+            rule.limit == 0 && !unlimited.insert((rule.rule.clone(), rule.has_applied));
+        rule.mark = mark(rule);
+        rule.applied = applied(rule).to_owned();
+    }
+
+    for problem in &mut full.problems {
+        upgrade(problem);
+        problem.clients_is_lower_bound = problem.clients == Some(MAX_COUNTED);
+    }
+    mark_outdated(&mut full);
+
+    for group in full.by_user.iter_mut().chain(&mut full.by_client) {
+        mark_group(group);
+    }
+
+    for address in &mut full.by_address {
+        address.limit_percent = percent(address.largest, address.limit);
+        for part in &mut address.by_vhost {
+            part.limit_percent = percent(part.largest, part.limit);
+        }
+    }
+
+    let clients = || full.report.clients.iter().map(|it| &it.client);
+    full.has_users = clients().any(|it| it.user.is_some())
+        || full.by_client.iter().any(|row| row.user.is_some());
+    full.has_vhosts = are_several(clients().map(|it| it.vhost.as_deref()));
+    link_rows(&mut full);
+    full.enforcement = enforcement(&full);
+    full.attention = attention(&full);
+    full.full_tables = full_tables(&full);
+    full.no_match_notes = no_match_notes(&full);
+    full.blocked_reason = blocked_reason(&full);
+    // The views ask for no suggestion. A script that does needs no terms.
+    if full.suggestion.is_empty() {
+        index_rows(&mut full);
+    }
+    full
+}
+
+/// Gives a problem from a sizegate up to 0.1.11 its rule and its hint, which that had only in its text.
+fn upgrade(problem: &mut ProblemReport) {
+    if problem.rule.is_some() || !Restraint::problem_kinds().any(|kind| kind == problem.kind) {
+        return;
+    }
+    let text = problem.text.clone();
+    let (rule, hint) = text.split_once("; ").unzip();
+    let rule = rule.unwrap_or(&text);
+
+    // Only 0.1.11 has added the hint of a debt to the text.
+    if hint.is_some_and(|hint| hint.contains(" is in debt")) {
+        rule.clone_into(&mut problem.text);
+    }
+    problem.rule = Some(rule.to_owned());
+    problem.hint = hint.map(str::to_owned);
+}
+
+fn mark_group(group: &mut GroupReport) {
+    for way in [&mut group.sent, &mut group.received] {
+        way.largest_is_earlier = Some(refused_earlier(way));
+        way.limit_percent = percent(way.largest, way.traffic.limit);
+        way.standing = standing(way);
+    }
+    group.by_vhost.iter_mut().for_each(mark_group);
+}
+
+fn blocked_reason(full: &FullReport) -> Option<String> {
+    let blocks = full
+        .problems
+        .iter()
+        .filter(|problem| problem.is(&ProblemKind::Blocked));
+    blocks
+        .map(|problem| problem.text.clone())
+        .reduce(|all, reason| format!("{all}, {reason}"))
+}
+
+/// A size as a share of its limit. It is over 100 exactly if the size is over the limit.
+pub(crate) fn percent(size: u64, limit: u64) -> Option<u64> {
+    let percent = (u128::from(size) * 100).checked_div(limit.into())?;
+    let least = if size > limit { 101 } else { 0 };
+    (size > 0).then(|| u64::try_from(percent).unwrap_or(u64::MAX).max(least))
+}
+
+fn standing(way: &GroupDirection) -> Option<Standing> {
+    let is_old = way
+        .largest_age_seconds
+        .is_some_and(|it| it > MARKED.as_secs());
+    match way.traffic.limit {
+        _ if is_old || refused_earlier(way).day => None,
+        limit if (1..way.largest).contains(&limit) => Some(Standing::Over),
+        limit => is_near(way.largest, limit).then_some(Standing::Near),
+    }
+}
+
+fn enforcement(full: &FullReport) -> Enforcement {
+    if full.report.dry_run {
+        Enforcement::DryRun
+    } else if full.report.sent.limit > 0 || full.rules.iter().any(|it| it.limit > 0) {
+        Enforcement::Enforced
+    } else {
+        Enforcement::NoLimits
+    }
+}
+
+fn full_tables(full: &FullReport) -> Vec<&'static str> {
+    let shares_rows = full.by_address.iter().any(|row| {
+        let has_prefix = row
+            .address
+            .strip_suffix(MARK)
+            .is_some_and(|it| !it.is_empty());
+        has_prefix || row.users.iter().any(|it| it == MANY_USERS)
+    });
+    let tables = [
+        ("users", full.by_user.len() >= MAX_USERS),
+        (
+            "clients",
+            full.counted_clients.max(full.report.clients.len()) >= MOST_CLIENTS,
+        ),
+        ("addresses", shares_rows),
+        ("refusals", full.oversized.len() >= MOST_MESSAGES),
+        ("rules", full.unlisted_rules > 0),
+    ];
+    tables
+        .into_iter()
+        .filter_map(|(name, is_full)| is_full.then_some(name))
+        .collect()
+}
+
+fn no_match_notes(full: &FullReport) -> Vec<String> {
+    let tables = match &full.full_tables[..] {
+        [] => None,
+        [one] => Some(format!("table of {one} is")),
+        [others @ .., last] => Some(format!("tables of {} and {last} are", others.join(", "))),
+    };
+    let crowded = tables.map(|it| format!("The {it} full, so a row may be missing. To follow one client in the log, use --debug-for."));
+    crowded
+        .into_iter()
+        .chain(full.advertises_limits.then(|| WITHHELD.to_owned()))
+        .chain([IDLE.to_owned()])
+        .collect()
+}
+
+/// Whether these are not all the same vhost. A client without one is in `/`.
+pub(crate) fn are_several<'a>(vhosts: impl Iterator<Item = Option<&'a str>>) -> bool {
+    HashSet::<&str>::from_iter(vhosts.map(|it| it.unwrap_or("/"))).len() > 1
+}
+
+fn mark(rule: &RuleReport) -> Option<Mark> {
+    match rule.recent_largest.unwrap_or(rule.largest) {
+        size if (1..size).contains(&rule.limit) => Some(Mark::TooLow),
+        size => is_near(size, rule.limit).then_some(Mark::Near),
+    }
+}
+
+fn applied(rule: &RuleReport) -> &'static str {
+    match rule.has_applied {
+        true => "yes",
+        // The addresses of small messages are only sampled.
+        false if RuleName::of(&rule.rule).has_address() => "not seen",
+        false => "never",
+    }
+}
+
+fn refused_earlier(way: &GroupDirection) -> Latest<bool> {
+    let is_over = way.largest_was_over && (1..way.largest).contains(&way.traffic.limit);
+    // Counts begin anew at a restart, so only the age shows that a refusal before it is recent.
+    let is_older = |seconds| way.largest_age_seconds.is_none_or(|age| age >= seconds);
+    let Latest { hour, day } = way.traffic.latest;
+    Latest {
+        hour: is_over && hour.refused == 0 && is_older(SPAN_SECONDS.hour),
+        day: is_over && day.refused == 0 && is_older(SPAN_SECONDS.day),
+    }
+}
+
+pub(crate) const WITHHELD: &str =
+    "A client may hold back a message over its limit unseen; see --no-advertise.";
+const IDLE: &str = "A connected client is not listed until it has had a message; see --debug-for.";
+/// Stands for the users of a row that several share.
+pub(super) const MANY_USERS: &str = "(many users)";
+/// Stands for the user of a client that has none.
+pub(crate) const NO_USER: &str = "(no user)";

@@ -1,0 +1,139 @@
+//! Tells the problems and refusals that are happening from those that have ended.
+//!
+//! Each stays listed for an hour. In an incident, those that were solved must not hide the one that was not.
+
+use std::collections::HashSet;
+
+use gate::internal::RuleName;
+use serde::Serialize;
+
+use super::{FullReport, OversizedReport};
+use crate::services::names::{is_altered, without_signatures};
+use crate::services::traffic::{Outdated, ProblemKind, ProblemReport};
+
+/// The most urgent first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Recency {
+    /// It lasts, or has just happened.
+    Now,
+    /// It may well happen again.
+    #[default]
+    Recent,
+    Ended,
+}
+
+impl Recency {
+    pub(crate) fn of_problem(full: &FullReport, problem: &ProblemReport) -> Self {
+        // Shared allowances are reported once, but last until the rules change.
+        let is_shared = problem.is(&ProblemKind::OneAddress);
+        match problem.outdated {
+            // The bytes of a client still wait after its rate has been changed.
+            _ if problem.waiting_bytes.is_some() => Self::Now,
+            Some(_) => Self::Ended,
+            None if problem.is_lasting() => Self::Now,
+            None if is_shared => Self::Recent,
+            None => Self::of_age(full, problem.age_seconds),
+        }
+    }
+
+    pub(crate) fn of_refusal(full: &FullReport, entry: &OversizedReport) -> Self {
+        match entry.outdated {
+            Some(_) => Self::Ended,
+            None => Self::of_age(full, entry.message.age_seconds),
+        }
+    }
+
+    pub(super) fn of_age(full: &FullReport, age_seconds: u64) -> Self {
+        // A snapshot knows nothing about the time since it was taken.
+        let unknown = full.sources.first().map_or(0, |oldest| oldest.age_seconds);
+        match age_seconds.saturating_sub(unknown) {
+            ..NOW_SECONDS => Self::Now,
+            NOW_SECONDS..RECENT_SECONDS => Self::Recent,
+            RECENT_SECONDS.. => Self::Ended,
+        }
+    }
+}
+
+/// Marks the problems and the refusals that have ended, or whose rule is no longer in force.
+pub(super) fn mark_outdated(full: &mut FullReport) {
+    let texts = Vec::from_iter(full.rules.iter().map(|it| without_signatures(&it.rule)));
+    let in_force = RulesInForce::new(full, &texts);
+    let if_ended = |recency| (recency == Recency::Ended).then_some(Outdated::Ended);
+
+    let of_problems = Vec::from_iter(full.problems.iter().map(|problem| {
+        let change = problem.rule.as_ref().and_then(|it| in_force.change(it));
+        change.or(if_ended(Recency::of_problem(full, problem)))
+    }));
+    let of_refusals = Vec::from_iter(full.oversized.iter().map(|entry| {
+        let message = &entry.message;
+        // The name of a default does not contain its size.
+        let mut defaults = [&full.report.sent, &full.report.received].into_iter();
+        let has_new_default =
+            defaults.any(|it| it.rule == message.rule && it.limit != message.limit);
+        let change = match has_new_default && in_force.is_known {
+            true => Some(Outdated::RuleChanged),
+            false => in_force.change(&message.rule),
+        };
+        change.or(if_ended(Recency::of_refusal(full, entry)))
+    }));
+
+    for (problem, outdated) in full.problems.iter_mut().zip(of_problems) {
+        problem.outdated = outdated;
+    }
+    for (entry, outdated) in full.oversized.iter_mut().zip(of_refusals) {
+        entry.outdated = outdated;
+    }
+}
+
+struct RulesInForce<'a> {
+    texts: HashSet<&'a str>,
+    /// The flags and selectors, without their limits.
+    names: HashSet<RuleName<'a>>,
+    /// False if the report lists only some rules, or those of only some nodes.
+    is_known: bool,
+}
+
+impl<'a> RulesInForce<'a> {
+    fn new(full: &FullReport, texts: &'a [String]) -> Self {
+        let digests = HashSet::<&str>::from_iter(full.sources.iter().map(|it| &*it.digest));
+        // A denial has no limit, so an equals sign belongs to its selector.
+        let with_limits = texts.iter().filter(|text| !text.starts_with("--deny "));
+        Self {
+            texts: texts.iter().map(String::as_str).collect(),
+            names: with_limits.map(|text| RuleName::of(text)).collect(),
+            is_known: full.unlisted_rules == 0 && digests.len() <= 1,
+        }
+    }
+
+    /// What has become of a rule; none if it is in force, or may be.
+    fn change(&self, rule: &str) -> Option<Outdated> {
+        // A sizegate up to 0.1.11 has shortened the rule of a problem.
+        if !self.is_known || is_altered(rule) {
+            return None;
+        }
+        let rule = without_signatures(rule);
+        let name = RuleName::of(&rule);
+        // Some limits come from no rule of the file, such as the least one for management addresses.
+        let is_listed = [
+            "--limit ",
+            "--receive-limit ",
+            "--rate ",
+            "--connections ",
+            "--deny ",
+        ]
+        .iter()
+        .any(|flag| rule.starts_with(flag));
+
+        match self.names.contains(&name) {
+            _ if !is_listed || self.texts.contains(&*rule) => None,
+            true => Some(Outdated::RuleChanged),
+            false => Some(Outdated::RuleDeleted),
+        }
+    }
+}
+
+/// The current rates cover as much.
+const NOW_SECONDS: u64 = 10;
+/// The delays of a connection are recorded only once a minute, so a shorter silence is no end.
+const RECENT_SECONDS: u64 = 70;

@@ -1,0 +1,335 @@
+//! The report's rows for users and clients.
+//!
+//! A user with several vhosts also gets a row for each of them, which a filter shows instead.
+//! These are the sums of its listed clients.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use gate::internal::{PROTOCOL_SYNTAXES, is_unadvertised};
+use gate::policy::{AddressSyntax, Limit};
+use gate::{Direction, VerdictKind};
+
+use super::collect::{Reporter, count, name};
+use super::marks::{NO_USER, are_several};
+use super::timeline::Rate;
+use super::{ClientDirection, ClientName, ClientReport, Count, GroupDirection, GroupReport};
+use crate::services::traffic::{
+    Busiest, ClientRow, Figures, Latest, Load, LoginFigures, MAX_USERS, MOST_CLIENTS, Note, Peaks,
+    Recent, Returning, Sighting, UserSums,
+};
+use crate::settings::cli::counted;
+
+pub(super) struct Rows<'a>(pub(super) &'a Reporter<'a>);
+
+/// The figures of a client, a user, or a user in one vhost.
+#[derive(Default)]
+struct Usage {
+    peaks: Peaks,
+    counts: Figures<Count>,
+    busiest: Option<Busiest>,
+    recent: Recent,
+}
+
+impl Rows<'_> {
+    /// The clients with a noted message in both forms. The second also has those that only log in.
+    pub(super) fn clients(&self) -> (Vec<ClientReport>, Vec<GroupReport>) {
+        let observed = self.0.observed;
+        let listed = observed.clients.iter().filter_map(|row| {
+            let usage = Usage::of_client(row);
+            let way = |direction| {
+                Some(with_limit(
+                    &self.0.general(&row.peaks, direction)?.0,
+                    *usage.counts.of(direction),
+                ))
+            };
+            let report = ClientReport {
+                client: name(row.sums.client.clone(), row.sums.peer),
+                sent: way(Direction::ToBroker)?,
+                received: way(Direction::ToClient)?,
+            };
+            let group = self.client(report.client.clone(), &usage)?;
+            Some((report, group))
+        });
+        let (reports, mut groups): (Vec<_>, Vec<_>) = listed.unzip();
+
+        for returning in observed
+            .live
+            .iter()
+            .flat_map(|live| &live.returning_clients)
+        {
+            let note = &returning.note;
+            if !observed
+                .clients
+                .iter()
+                .any(|row| row.sums.client == note.client && row.peaks.sightings().next().is_some())
+            {
+                groups.extend(self.client(
+                    name(note.client.clone(), note.peer),
+                    &self.without_messages(returning),
+                ));
+            }
+        }
+        (reports, sorted(groups))
+    }
+
+    pub(super) fn users(&self) -> Vec<GroupReport> {
+        let observed = self.0.observed;
+        let mut by_user = HashMap::<_, Vec<_>>::new();
+        for row in &observed.clients {
+            by_user
+                .entry(row.sums.client.user.as_deref().unwrap_or_default())
+                .or_default()
+                .push(row);
+        }
+
+        let listed = observed
+            .users
+            .iter()
+            .map(|user| (user.name.as_str(), Usage::of_user(user)));
+        let mut users = BTreeMap::from_iter(listed);
+        for returning in observed.live.iter().flat_map(|live| &live.returning_users) {
+            let name = returning.note.client.user.as_deref().unwrap_or_default();
+            users
+                .entry(name)
+                .or_insert_with(|| self.without_messages(returning));
+        }
+
+        let rows = users.into_iter().filter_map(|(name, usage)| {
+            let clients = by_user.remove(name).unwrap_or_default();
+            self.user(
+                if name.is_empty() { NO_USER } else { name },
+                &usage,
+                &clients,
+            )
+        });
+        sorted(rows.collect())
+    }
+
+    fn client(&self, names: ClientName, usage: &Usage) -> Option<GroupReport> {
+        let limits = usage.peaks.sightings().next()?.note.limits(self.0.policy);
+        Some(GroupReport {
+            from: names.peer.to_string(),
+            is_anonymous: names.user.is_none(),
+            user: names.user,
+            client: names.client,
+            group: limits.group().map(str::to_owned),
+            ..self.group(&names.name, usage, &[])?
+        })
+    }
+
+    fn user(&self, name: &str, usage: &Usage, clients: &[&ClientRow]) -> Option<GroupReport> {
+        let listed = Usage::of_clients(clients);
+        let is_full = self.0.observed.clients.len() >= MOST_CLIENTS;
+        let lacks = |span: fn(Latest<Count>) -> Count| {
+            let messages = |usage: &Usage| {
+                span(usage.counts.sent).messages + span(usage.counts.received).messages
+            };
+            is_full && (usage.recent.is_partial.day || messages(&listed) < messages(usage))
+        };
+        let lacks_clients = Latest {
+            hour: lacks(|counts| counts.hour),
+            day: lacks(|counts| counts.day),
+        };
+
+        let from = |clients: &[&ClientRow]| match clients {
+            [] => String::new(),
+            all if lacks_clients.day => format!("at least {}", counted(all.len(), "client")),
+            [one] => one.sums.peer.to_string(),
+            all => counted(all.len(), "client"),
+        };
+
+        let mut row = GroupReport {
+            from: from(clients),
+            ..self.group(name, usage, clients)?
+        };
+
+        let vhosts = BTreeSet::from_iter(notes(usage, clients).map(|note| &note.client.vhost));
+        if !are_several(vhosts.iter().map(|vhost| vhost.as_deref()))
+            && !usage.recent.has_several_vhosts
+        {
+            return Some(row);
+        }
+
+        for vhost in vhosts {
+            let own = Vec::from_iter(
+                clients
+                    .iter()
+                    .copied()
+                    .filter(|client| client.sums.client.vhost == *vhost),
+            );
+
+            let mut part = Usage::of_clients(&own);
+            part.recent.is_partial = lacks_clients;
+            for sighting in usage
+                .peaks
+                .sightings()
+                .filter(|sighting| sighting.note.client.vhost == *vhost)
+            {
+                part.peaks.add(sighting);
+            }
+
+            let mut report = self.group(name, &part, &own)?;
+            report.from = from(&own);
+            report.sent.over_other_limits =
+                Some(self.0.over_other_limits(&own, Direction::ToBroker));
+            report.received.over_other_limits =
+                Some(self.0.over_other_limits(&own, Direction::ToClient));
+            row.by_vhost.push(report);
+        }
+        Some(row)
+    }
+
+    /// What the rows of users and clients have in common. None until a message has been noted.
+    fn group(&self, name: &str, usage: &Usage, clients: &[&ClientRow]) -> Option<GroupReport> {
+        let sent = self.way(usage, Direction::ToBroker)?;
+        let logins = usage.recent.logins;
+        let is_told = match clients {
+            [] => self.is_told(&usage.peaks, logins),
+            all => all
+                .iter()
+                .any(|client| self.is_told(&client.peaks, client.recent.logins)),
+        };
+        let protocols = PROTOCOL_SYNTAXES
+            .iter()
+            .filter(|(_, syntax)| notes(usage, clients).any(|note| note.syntax == *syntax));
+
+        Some(GroupReport {
+            name: name.to_owned(),
+            from: String::new(),
+            is_anonymous: false,
+            vhosts: notes(usage, clients)
+                .filter_map(|note| note.client.vhost.clone())
+                .collect(),
+            user: None,
+            client: None,
+            group: None,
+            protocol: Vec::from_iter(protocols.map(|(name, _)| *name)).join(","),
+            connections: logins.map(|figures| figures.connections),
+            logins: logins.map(|figures| figures.logins),
+            logins_is_lower_bound: logins.is_some_and(|figures| figures.is_partial),
+            is_lower_bound: usage.recent.is_partial,
+            may_withhold: self.0.advertises_limits && is_told && sent.traffic.limit > 0,
+            by_vhost: Vec::new(),
+            found_by: Vec::new(),
+            busiest_address: None,
+            refusals: Vec::new(),
+            problems: Vec::new(),
+            sent,
+            received: self.way(usage, Direction::ToClient)?,
+        })
+    }
+
+    fn way(&self, usage: &Usage, direction: Direction) -> Option<GroupDirection> {
+        let peak = usage.peaks.of(direction);
+        let limit = match peak {
+            Some(peak) => self.0.peak_limit(peak),
+            None => self.0.general(&usage.peaks, direction)?.0,
+        };
+        let largest = peak.map(|peak| &peak.largest);
+        let timeline = self.0.observed.timeline.as_ref();
+
+        Some(GroupDirection {
+            largest: largest.map_or(0, |seen| seen.note.size),
+            largest_age_seconds: largest.map(|seen| seen.last_seen.elapsed().as_secs()),
+            largest_is_earlier: None,
+            largest_address: largest
+                .map(|seen| seen.note.address.clone())
+                .filter(|address| !address.is_empty()),
+            largest_was_over: largest.is_some_and(|seen| seen.note.verdict != VerdictKind::Allowed),
+            limit_percent: None,
+            standing: None,
+            now: timeline.map(|timeline| Rate::of(*usage.recent.loads.of(direction), timeline)),
+            denied: timeline.map(|_| *usage.recent.denied.of(direction)),
+            peak_messages_per_second: usage.busiest.map(|busiest| *busiest.of(direction)),
+            over_other_limits: None,
+            traffic: with_limit(&limit, *usage.counts.of(direction)),
+        })
+    }
+
+    /// Whether a limit is advertised to the client of these messages. AMQP 0-9-1 and MQTT 3 cannot do that.
+    fn is_told(&self, peaks: &Peaks, logins: Option<LoginFigures>) -> bool {
+        let is_snapshot = self.0.observed.live.is_none();
+        logins.map_or(is_snapshot, |figures| figures.can_be_told)
+            && peaks.sightings().any(|Sighting { note, .. }| {
+                note.syntax != AddressSyntax::Name
+                    && !is_unadvertised(self.0.policy, &note.identity(), note.syntax)
+            })
+    }
+
+    /// The figures of a user or a client that has no row in the tables of traffic.
+    fn without_messages(&self, returning: &Returning) -> Usage {
+        let observed = self.0.observed;
+        let mut usage = Usage {
+            busiest: Some(Busiest::default()),
+            ..Usage::default()
+        };
+        usage.peaks.add(&Sighting::of(&returning.note));
+        usage.recent.logins = Some(returning.figures);
+        let is_full = observed.clients.len() >= MOST_CLIENTS || observed.users.len() >= MAX_USERS;
+        usage.recent.is_partial = Latest {
+            hour: is_full,
+            day: is_full,
+        };
+        usage
+    }
+}
+
+impl Usage {
+    fn of_client(row: &ClientRow) -> Self {
+        Self {
+            peaks: row.peaks.clone(),
+            counts: row.sums.figures().map(count),
+            busiest: Some(row.busiest),
+            recent: row.recent,
+        }
+    }
+
+    fn of_user(user: &UserSums) -> Self {
+        Self {
+            peaks: user.peaks.clone(),
+            counts: user.counts.map(Count::of),
+            busiest: Some(user.busiest),
+            recent: user.recent,
+        }
+    }
+
+    /// The sums of some clients. Their logins would lack the clients without messages, so these are left out.
+    fn of_clients(rows: &[&ClientRow]) -> Self {
+        let mut all = Self::default();
+        for more in rows.iter().copied().map(Self::of_client) {
+            more.peaks
+                .sightings()
+                .for_each(|sighting| all.peaks.add(sighting));
+            all.counts = all.counts.join(more.counts, Count::plus);
+            all.recent.loads = all.recent.loads.plus(more.recent.loads);
+            all.recent.denied = all.recent.denied.join(more.recent.denied, Load::plus);
+            // The busiest seconds of several clients need not be the same.
+            all.busiest = more.busiest.filter(|_| rows.len() == 1);
+        }
+        all
+    }
+}
+
+fn notes<'a>(usage: &'a Usage, clients: &'a [&ClientRow]) -> impl Iterator<Item = &'a Note> {
+    let peaks = clients
+        .iter()
+        .map(|client| &client.peaks)
+        .chain([&usage.peaks]);
+    peaks
+        .flat_map(Peaks::sightings)
+        .map(|sighting| &*sighting.note)
+}
+
+fn with_limit(limit: &Limit, counts: Latest<Count>) -> ClientDirection {
+    ClientDirection {
+        limit: limit.size.0,
+        rule: limit.rule.to_string(),
+        latest: counts,
+    }
+}
+
+fn sorted(mut groups: Vec<GroupReport>) -> Vec<GroupReport> {
+    groups.sort_by_cached_key(|group| (Reverse(group.sent.largest), group.name.clone()));
+    groups
+}

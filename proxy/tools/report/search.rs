@@ -1,0 +1,497 @@
+//! The names by which a filter finds each row, in the terminal and on the page.
+//!
+//! Most rows have only some of a client's names. So a row also gets the names of the clients that it belongs to: a
+//! client id finds its user, its refusals and its rule. The views only compare these *terms* with what was typed.
+//!
+//! A term is written like a selector, as `user:sensor` or `peer:10.0.0.1`. All other words have the kind `text`. Many
+//! rows have the same terms, such as those of all clients of a user, so each list of terms is stored once.
+
+use std::collections::{BTreeSet, HashMap};
+use std::net::IpAddr;
+
+use serde::Serialize;
+
+use super::attention::{Attention, RowIndex};
+use super::links::linked;
+use super::marks::NO_USER;
+use super::timeline::BusyLists;
+use super::{AddressReport, FullReport, GroupReport, MessageReport, RuleReport};
+use crate::services::traffic::ProblemReport;
+
+/// Indexes into [`Search::terms`]. A row with parts for its vhosts has only its own name, and its parts have the rest.
+pub(crate) type FoundBy = Vec<usize>;
+
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct Search {
+    pub(crate) terms: Vec<Terms>,
+    /// For the rows of these two tables, which have no field `found_by`.
+    pub(crate) largest: Vec<FoundBy>,
+    pub(crate) problems: Vec<FoundBy>,
+}
+
+type Terms = BTreeSet<String>;
+
+struct Indexer<'a> {
+    lists: HashMap<Terms, usize>,
+    /// The rows of clients with their own names, by the name of their user's row.
+    clients: HashMap<&'a str, Vec<(&'a GroupReport, Terms)>>,
+}
+
+/// Gives all rows their terms. They must have their links.
+pub(super) fn index_rows(full: &mut FullReport) {
+    let mut by_client = std::mem::take(&mut full.by_client);
+    let mut indexer = Indexer {
+        lists: HashMap::new(),
+        clients: HashMap::new(),
+    };
+    for row in &by_client {
+        let user = row.user.as_deref().unwrap_or(NO_USER);
+        indexer
+            .clients
+            .entry(user)
+            .or_default()
+            .push((row, names(row)));
+    }
+
+    let of_clients = by_client
+        .iter()
+        .map(|row| indexer.add([names(row), addresses(row, full)]));
+    let of_clients = Vec::from_iter(of_clients);
+    indexer.index_events(full);
+    indexer.index_users(full);
+    indexer.index_addresses(full);
+    indexer.index_rules(full);
+    indexer.index_slots(full);
+    let common = Vec::from_iter(
+        full.attention
+            .iter()
+            .map(|item| indexer.common_to(item, full)),
+    );
+
+    let mut lists = Vec::from_iter(indexer.lists);
+    lists.sort_unstable_by_key(|(_, index)| *index);
+    full.search.terms = lists.into_iter().map(|(terms, _)| terms).collect();
+    for (row, found_by) in by_client.iter_mut().zip(of_clients) {
+        row.found_by = found_by;
+    }
+    full.by_client = by_client;
+
+    let mut attention = std::mem::take(&mut full.attention);
+    for (item, common) in attention.iter_mut().zip(common) {
+        item.found_by = of_attention(item, &common, full);
+        for part in &mut item.by_vhost {
+            part.found_by = of_attention(part, &[], full);
+        }
+    }
+    full.attention = attention;
+}
+
+impl Indexer<'_> {
+    fn add(&mut self, lists: impl IntoIterator<Item = Terms>) -> FoundBy {
+        let indexes = lists
+            .into_iter()
+            .filter(|terms| !terms.is_empty())
+            .map(|terms| {
+                let next = self.lists.len();
+                *self.lists.entry(terms).or_insert(next)
+            });
+        indexes.collect()
+    }
+
+    fn clients_of(&self, user: &str) -> &[(&GroupReport, Terms)] {
+        self.clients.get(user).map_or(&[], Vec::as_slice)
+    }
+
+    /// The names of all clients with some property.
+    fn names_where(&self, is_meant: impl Fn(&GroupReport) -> bool) -> Terms {
+        let clients = self
+            .clients
+            .values()
+            .flatten()
+            .filter(|(row, _)| is_meant(row));
+        clients.flat_map(|(_, names)| names).cloned().collect()
+    }
+
+    fn index_events(&mut self, full: &mut FullReport) {
+        for (at, entry) in full.oversized.iter_mut().enumerate() {
+            entry.found_by = self.add([
+                of_message(&entry.message),
+                self.names_where(|client| client.refusals.contains(&at)),
+            ]);
+        }
+        full.search.largest = full
+            .report
+            .largest
+            .iter()
+            .map(|message| self.add([of_message(message)]))
+            .collect();
+
+        let problems = full.problems.iter().enumerate().map(|(at, problem)| {
+            self.add([
+                of_problem(problem),
+                self.names_where(|client| client.problems.contains(&at)),
+            ])
+        });
+        full.search.problems = problems.collect();
+    }
+
+    /// The terms that all problems of a finding have.
+    fn common_to(&mut self, item: &Attention, full: &FullReport) -> FoundBy {
+        let all = linked(&full.problems, &item.problems).map(of_problem);
+        self.add(all.reduce(|common, own| &common & &own))
+    }
+
+    fn index_users(&mut self, full: &mut FullReport) {
+        let mut sent_to = HashMap::<_, Vec<_>>::new();
+        for row in full
+            .by_address
+            .iter()
+            .flat_map(|row| parts(row, &row.by_vhost))
+        {
+            for user in &row.users {
+                sent_to.entry(user).or_default().push(row);
+            }
+        }
+
+        let mut users = std::mem::take(&mut full.by_user);
+        for user in &mut users {
+            let sent_to = sent_to.get(&user.name).map_or(&[][..], Vec::as_slice);
+            for part in &mut user.by_vhost {
+                part.found_by = self.of_user(part, sent_to, full);
+            }
+            user.found_by = match user.by_vhost.is_empty() {
+                true => self.of_user(user, sent_to, full),
+                false => self.add([terms("user", [&user.name]).collect()]),
+            };
+        }
+        full.by_user = users;
+    }
+
+    fn of_user(
+        &mut self,
+        user: &GroupReport,
+        sent_to: &[&AddressReport],
+        full: &FullReport,
+    ) -> FoundBy {
+        let sent_to = sent_to
+            .iter()
+            .filter(|row| is_in(&row.vhosts, &user.vhosts));
+        let mut own = names(user);
+        own.extend(addresses(user, full));
+        own.extend(terms("address", sent_to.map(|row| &row.address)));
+        own.extend(
+            linked(&full.oversized, &user.refusals).flat_map(|entry| of_message(&entry.message)),
+        );
+
+        let mut of_clients = Terms::new();
+        for (client, names) in self.clients_of(&user.name) {
+            if is_in(&client.vhosts, &user.vhosts) {
+                own.extend(addresses(client, full));
+                of_clients.extend(names.iter().cloned());
+            }
+        }
+        self.add([own, of_clients])
+    }
+
+    fn index_addresses(&mut self, full: &mut FullReport) {
+        let mut rows = std::mem::take(&mut full.by_address);
+        for row in &mut rows {
+            for part in &mut row.by_vhost {
+                part.found_by = self.of_address(part, full);
+            }
+            row.found_by = match row.by_vhost.is_empty() {
+                true => self.of_address(row, full),
+                false => self.add([terms("address", [&row.address]).collect()]),
+            };
+        }
+        full.by_address = rows;
+    }
+
+    fn of_address(&mut self, row: &AddressReport, full: &FullReport) -> FoundBy {
+        let own = terms("address", [&row.address])
+            .chain(terms("user", &row.users))
+            .chain(terms("vhost", &row.vhosts));
+        let is_in_vhost = |client: &GroupReport| is_in(&client.vhosts, &row.vhosts);
+        let senders = self.names_where(|client| {
+            client.sent.largest_address.as_ref() == Some(&row.address) && is_in_vhost(client)
+        });
+        let mut lists = vec![own.collect(), senders];
+
+        // An address knows only its users, so it gets the names that all clients of a user have in common.
+        for user in &row.users {
+            let mut clients = self
+                .clients_of(user)
+                .iter()
+                .filter(|(client, _)| is_in_vhost(client));
+            let mut common = clients
+                .next()
+                .map(|(_, names)| names.clone())
+                .unwrap_or_default();
+            common.retain(|name| {
+                !name.starts_with("user:")
+                    && !name.starts_with("vhost:")
+                    && clients.clone().all(|(_, names)| names.contains(name))
+            });
+            lists.push(common);
+        }
+
+        let mut found_by = self.add(lists);
+        found_by.extend(linked(&full.oversized, &row.refusals).flat_map(|entry| &entry.found_by));
+        found_by
+    }
+
+    fn index_rules(&mut self, full: &mut FullReport) {
+        let mut limited = HashMap::<_, FoundBy>::new();
+        let users = full
+            .by_user
+            .iter()
+            .flat_map(|row| parts(row, &row.by_vhost));
+
+        let clients = Vec::from_iter(self.clients.values().flatten().map(|(row, _)| *row));
+        for row in users.chain(clients) {
+            let found_by = self.add([names(row)]);
+            for way in [&row.sent, &row.received] {
+                limited
+                    .entry(&way.traffic.rule)
+                    .or_default()
+                    .extend(&found_by);
+            }
+        }
+
+        for row in full
+            .by_address
+            .iter()
+            .flat_map(|row| parts(row, &row.by_vhost))
+        {
+            let own = terms("address", [&row.address])
+                .chain(terms("user", row.users.first()))
+                .chain(terms("vhost", &row.vhosts));
+            limited
+                .entry(&row.rule)
+                .or_default()
+                .extend(self.add([own.collect()]));
+        }
+
+        for entry in &full.oversized {
+            limited
+                .entry(&entry.message.rule)
+                .or_default()
+                .extend(&entry.found_by);
+        }
+
+        for row in &mut full.rules {
+            row.found_by = self.of_rule(row);
+            row.found_by
+                .extend(limited.get(&row.rule).into_iter().flatten());
+            row.found_by.sort_unstable();
+            row.found_by.dedup();
+        }
+    }
+
+    /// No row names a rate, or a rule that has not applied yet. So a rule also gets the clients that it spells out.
+    fn of_rule(&mut self, row: &RuleReport) -> FoundBy {
+        let spec = row
+            .rule
+            .split_once(' ')
+            .and_then(|(_, spec)| spec.rsplit_once('='));
+        let mut own = Terms::from_iter(spec.into_iter().flat_map(|(text, _)| selectors(text)));
+        let user = own.iter().find_map(|term| term.strip_prefix("user:"));
+        let clients = user
+            .map_or(&[][..], |user| self.clients_of(user))
+            .iter()
+            .map(|(_, names)| names);
+        let spelled_out = clients.filter(|names| {
+            own.iter()
+                .all(|term| names.contains(term) || term.starts_with("address:"))
+        });
+        let of_clients = spelled_out.flatten().cloned().collect();
+
+        own.extend(terms("text", [&row.rule]));
+        self.add([own, of_clients])
+    }
+
+    fn index_slots(&mut self, full: &mut FullReport) {
+        let users = HashMap::from_iter(full.by_user.iter().map(|row| (&row.name, row)));
+        let slots = full
+            .timeline
+            .iter_mut()
+            .flat_map(|spans| spans.hour.iter_mut().chain(&mut spans.day));
+        for lists in slots.flat_map(|slot| [&mut slot.senders, &mut slot.receivers]) {
+            self.index_busy(lists, &users);
+        }
+    }
+
+    /// The rows of these users and clients may be gone.
+    fn index_busy(&mut self, lists: &mut BusyLists, users: &HashMap<&String, &GroupReport>) {
+        for busy in &mut lists.clients {
+            busy.found_by = self.add([of_client(
+                &busy.name,
+                [&busy.user, &busy.client, &busy.vhost].map(Option::as_ref),
+                busy.peer,
+            )]);
+        }
+
+        for busy in &mut lists.users {
+            let row = users.get(&busy.name);
+            busy.found_by = match row {
+                Some(row) => row.found_by.clone(),
+                None => self.add([terms("user", [&busy.name]).collect()]),
+            };
+            // A slot does not know the share of each vhost.
+            if row.is_none_or(|row| row.by_vhost.is_empty()) {
+                let own = lists
+                    .clients
+                    .iter()
+                    .filter(|client| client.user.as_ref() == Some(&busy.name));
+                busy.found_by
+                    .extend(own.flat_map(|client| &client.found_by));
+            }
+        }
+    }
+}
+
+/// `common` has the terms that all of its problems share.
+fn of_attention(item: &Attention, common: &[usize], full: &FullReport) -> FoundBy {
+    let mut found_by = FoundBy::new();
+    match item.row {
+        Some(RowIndex::ByUser(at)) if !item.by_vhost.is_empty() => {
+            found_by.extend(linked(&full.by_user, &[at]).flat_map(|row| &row.found_by))
+        }
+        // The refusals of a user do not concern each of its clients.
+        _ if !item.refusals.is_empty() => found_by
+            .extend(linked(&full.oversized, &item.refusals).flat_map(|entry| &entry.found_by)),
+        Some(RowIndex::ByUser(at)) => {
+            let size = item.largest.as_ref().map_or(0, |largest| largest.size);
+            let rows = full
+                .by_user
+                .get(at)
+                .into_iter()
+                .flat_map(|row| parts(row, &row.by_vhost));
+            let meant = rows.filter(|row| row.sent.largest >= size || row.received.largest >= size);
+            found_by.extend(meant.flat_map(|row| &row.found_by));
+        }
+        Some(RowIndex::ByClient(at)) => {
+            found_by.extend(linked(&full.by_client, &[at]).flat_map(|row| &row.found_by))
+        }
+        Some(RowIndex::Rules(at)) => {
+            found_by.extend(linked(&full.rules, &[at]).flat_map(|row| &row.found_by))
+        }
+        // Its parts have the terms that only some of its problems have.
+        None if !item.by_vhost.is_empty() => found_by.extend(common),
+        None => found_by.extend(linked(&full.search.problems, &item.problems).flatten()),
+    }
+
+    found_by
+}
+
+/// The parts of a row, or the row itself if it has none.
+pub(super) fn parts<'a, T>(row: &'a T, by_vhost: &'a [T]) -> &'a [T] {
+    if by_vhost.is_empty() {
+        std::slice::from_ref(row)
+    } else {
+        by_vhost
+    }
+}
+
+/// Whether the vhosts of one row are among those of another. A row without one is in `/`.
+fn is_in(own: &BTreeSet<String>, other: &BTreeSet<String>) -> bool {
+    match own.is_empty() {
+        true => other.is_empty() || other.contains("/"),
+        false => own.is_subset(other),
+    }
+}
+
+fn names(row: &GroupReport) -> Terms {
+    let mut names = of_client(
+        &row.name,
+        [row.user.as_ref(), row.client.as_ref(), None],
+        row.from.parse().ok(),
+    );
+    names.extend(terms("vhost", &row.vhosts).chain(terms("group", &row.group)));
+    names
+}
+
+fn addresses(row: &GroupReport, full: &FullReport) -> Terms {
+    let refused = linked(&full.oversized, &row.refusals).map(|entry| &entry.message.address);
+    terms(
+        "address",
+        refused
+            .chain(&row.sent.largest_address)
+            .chain(&row.received.largest_address),
+    )
+    .collect()
+}
+
+fn of_problem(problem: &ProblemReport) -> Terms {
+    // A problem does not say which of the two its name is.
+    let name = problem.client.as_ref().or(problem.claimed_name.as_ref());
+    terms("user", name)
+        .chain(terms("client", name))
+        .chain(terms("client", &problem.client_id))
+        .chain(terms("client", &problem.claimed_client))
+        .chain(terms("client", &problem.earlier_clients))
+        .chain(terms("vhost", &problem.vhost))
+        .chain(terms("peer", problem.peer))
+        .chain(terms("peer", &problem.peers))
+        .chain(terms("text", [&problem.kind, &problem.text]))
+        .chain(terms("text", &problem.hint))
+        .collect()
+}
+
+fn of_message(
+    MessageReport {
+        client, address, ..
+    }: &MessageReport,
+) -> Terms {
+    let mut names = of_client(
+        &client.name,
+        [&client.user, &client.client, &client.vhost].map(Option::as_ref),
+        Some(client.peer),
+    );
+    names.extend(terms("address", [address]));
+    names
+}
+
+fn of_client(
+    name: &String,
+    [user, id, vhost]: [Option<&String>; 3],
+    peer: Option<IpAddr>,
+) -> Terms {
+    let joined = Some(name).filter(|_| user != Some(name) && id != Some(name));
+    terms("text", joined)
+        .chain(terms("user", user))
+        .chain(terms("client", id))
+        .chain(terms("vhost", vhost))
+        .chain(terms("peer", peer))
+        .collect()
+}
+
+fn terms(
+    kind: &'static str,
+    values: impl IntoIterator<Item: std::fmt::Display>,
+) -> impl Iterator<Item = String> {
+    values
+        .into_iter()
+        .map(move |value| format!("{kind}:{value}"))
+}
+
+/// Splits a text before each comma that a selector follows. A certificate's subject has other commas.
+pub(crate) fn selectors(text: &str) -> Vec<String> {
+    let mut all = Vec::<String>::new();
+    for part in text.split(',') {
+        match all.last_mut() {
+            Some(last) if split_selector(part).is_none() => last.extend([",", part]),
+            _ => all.push(part.to_owned()),
+        }
+    }
+    all
+}
+
+/// The kind and the pattern of a selector.
+pub(crate) fn split_selector(text: &str) -> Option<(&str, &str)> {
+    let (kind, pattern) = text.trim().split_once(':')?;
+    let is_known = ["peer", "address", "client", "user", "group", "vhost"]
+        .iter()
+        .any(|known| known.eq_ignore_ascii_case(kind));
+    is_known.then_some((kind, pattern.trim()))
+}

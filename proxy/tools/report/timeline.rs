@@ -1,0 +1,163 @@
+//! The rates and the timeline, as they are sent in JSON. Snapshots and sizegates before 0.1.9 have neither.
+
+use std::net::IpAddr;
+
+use gate::Direction;
+use serde::{Deserialize, Serialize};
+
+use super::Count;
+use super::collect::name;
+use super::marks::NO_USER;
+use super::search::FoundBy;
+use crate::services::traffic::{Latest, Load, Loads, MOST_CLIENTS, Party, Slot, TimelineCopy};
+
+/// The forwarded messages, as an average of about the last ten seconds.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Rate {
+    pub(crate) bytes_per_second: f64,
+    pub(crate) messages_per_second: f64,
+}
+
+impl Rate {
+    pub(super) fn of(recent: Load, timeline: &TimelineCopy) -> Self {
+        // Right after the start, one message would look like a flood.
+        let seconds = timeline.recent_time.as_secs_f64().max(1.0);
+        let rounded = |amount: u64| (amount as f64 / seconds * 100.0).round() / 100.0;
+        Self {
+            bytes_per_second: rounded(recent.bytes),
+            messages_per_second: rounded(recent.messages),
+        }
+    }
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct SlotReport {
+    /// The time since it began.
+    pub(crate) age_seconds: u64,
+    /// When it began, in seconds since 1970. None up to 0.1.10.
+    pub(crate) began_at: Option<u64>,
+    /// Its length so far, rounded up, and at least 1.
+    pub(crate) seconds: u64,
+    pub(crate) sent: Count,
+    pub(crate) received: Count,
+    pub(crate) senders: BusyLists,
+    pub(crate) receivers: BusyLists,
+}
+
+impl SlotReport {
+    pub(crate) fn way(&self, direction: Direction) -> (&Count, &BusyLists) {
+        match direction {
+            Direction::ToBroker => (&self.sent, &self.senders),
+            Direction::ToClient => (&self.received, &self.receivers),
+        }
+    }
+
+    pub(crate) fn forwarded(&self, direction: Direction) -> Load {
+        let (
+            &Count {
+                messages, bytes, ..
+            },
+            lists,
+        ) = self.way(direction);
+        lists.forwarded.unwrap_or(Load { messages, bytes })
+    }
+
+    /// Some of its bytes or messages, as an average a second.
+    pub(crate) fn rate(&self, amount: u64) -> f64 {
+        amount as f64 / self.seconds.max(1) as f64
+    }
+}
+
+/// Each list has the five with the most bytes and the five with the most messages, the most bytes first.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct BusyLists {
+    pub(crate) users: Vec<BusyReport>,
+    pub(crate) clients: Vec<BusyReport>,
+    /// All forwarded messages of the slot. The lists count no others. None up to 0.1.9.
+    pub(crate) forwarded: Option<Load>,
+    /// Those of them whose client is unknown, because a table was full. They may belong to any client.
+    #[serde(default)]
+    pub(crate) unattributed: Load,
+    /// Those whose user is unknown too.
+    #[serde(default)]
+    pub(crate) unattributed_to_users: Load,
+}
+
+/// The part of a user or a client in a slot. Only a client has the optional fields.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct BusyReport {
+    pub(crate) name: String,
+    pub(crate) messages: u64,
+    pub(crate) bytes: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) user: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) client: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) vhost: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) peer: Option<IpAddr>,
+    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) found_by: FoundBy,
+}
+
+/// `clients` is the number of listed clients.
+pub(super) fn slots(timeline: &TimelineCopy, clients: usize) -> Latest<Vec<SlotReport>> {
+    let Latest { hour, day } = &timeline.slots;
+    Latest { hour, day }
+        .map(|slots| Vec::from_iter(slots.iter().map(|own| slot(own, timeline, clients))))
+}
+
+fn slot(slot: &Slot, timeline: &TimelineCopy, clients: usize) -> SlotReport {
+    let age = timeline.uptime.saturating_sub(slot.began);
+    // The counters are read one after the other, so their sums differ a little even if all clients have rows.
+    let unknown = |known| match clients < MOST_CLIENTS {
+        true => Loads::default(),
+        false => slot.forwarded.since(known),
+    };
+
+    let [senders, receivers] = Direction::ALL.map(|direction| BusyLists {
+        users: slot.busy.users.of(direction).iter().map(busy).collect(),
+        clients: slot.busy.clients.of(direction).iter().map(busy).collect(),
+        forwarded: Some(*slot.forwarded.of(direction)),
+        unattributed: *unknown(slot.busy.with_client).of(direction),
+        unattributed_to_users: *unknown(slot.busy.with_user).of(direction),
+    });
+    SlotReport {
+        age_seconds: age.as_secs(),
+        began_at: Some(timeline.clock.seconds_at(slot.began)),
+        seconds: (age.min(slot.length).as_secs_f64().ceil() as u64).max(1),
+        sent: Count::of(slot.totals.sent),
+        received: Count::of(slot.totals.received),
+        senders,
+        receivers,
+    }
+}
+
+fn busy((party, load): &(Party, Load)) -> BusyReport {
+    let figures = BusyReport {
+        messages: load.messages,
+        bytes: load.bytes,
+        ..BusyReport::default()
+    };
+
+    match party.clone() {
+        Party::User(name) if name.is_empty() => BusyReport {
+            name: NO_USER.to_owned(),
+            ..figures
+        },
+        Party::User(name) => BusyReport { name, ..figures },
+        Party::Client(client) => {
+            let (key, peer) = *client;
+            let client = name(key, peer);
+            BusyReport {
+                name: client.name,
+                user: client.user,
+                client: client.client,
+                vhost: client.vhost,
+                peer: Some(peer),
+                ..figures
+            }
+        }
+    }
+}
