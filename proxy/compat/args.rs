@@ -21,7 +21,7 @@ use parsers::proxy_protocol::Version;
 use tokio_rustls::rustls::pki_types::ServerName;
 
 use crate::services::telemetry::LogFormat;
-use crate::settings::cli::definitions::{DEFINITIONS, HELP, Scope};
+use crate::settings::cli::definitions::{DEFINITIONS, FlagScope, HELP};
 use crate::settings::cli::help::{ABOUT, help};
 use crate::settings::cli::{
     AdminAddress, Flags, ForListener, ListenAddress, Shell, Upstream, read, without_url_password,
@@ -153,7 +153,7 @@ impl ArgsInfo for Args {
                 long: definition.flag.name,
                 short: None,
                 description: definition.flag.meaning,
-                hidden: definition.scope == Scope::Hidden,
+                hidden: definition.scope == FlagScope::Hidden,
             });
             flags.collect()
         });

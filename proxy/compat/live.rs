@@ -7,7 +7,7 @@ use gate::protocols::Settings;
 use tokio::net::TcpListener;
 
 use crate::compat::telemetry::Metrics;
-use crate::tools::live::facts::{Facts, Question};
+use crate::tools::live::facts::{Facts, LiveQuestion};
 use crate::tools::live::socket;
 use crate::tools::top::page;
 use crate::tools::{Suggestion, report};
@@ -35,7 +35,7 @@ impl LiveFacts {
 
     #[deprecated = "use `sizegate top --json`"]
     pub async fn into_json(self) -> String {
-        let question = Question::Report(Suggestion::Included);
+        let question = LiveQuestion::Report(Suggestion::Included);
         self.resolve().answer(question).await
     }
 }

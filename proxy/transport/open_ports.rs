@@ -19,7 +19,7 @@ pub(crate) type Inode = u64;
 
 /// How the kernel orders its table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Order {
+enum TableOrder {
     /// The lines of 100,000 connections need not be read.
     ListenersFirst,
     Mixed,
@@ -31,8 +31,8 @@ pub(crate) fn listening() -> io::Result<BTreeMap<OpenPort, Inode>> {
     let system = rustix::system::uname();
     let release = system.release().to_string_lossy();
     let order = match release.starts_with("4.") || release.contains("gvisor") {
-        true => Order::Mixed,
-        false => Order::ListenersFirst,
+        true => TableOrder::Mixed,
+        false => TableOrder::ListenersFirst,
     };
     let read = |path| listeners_in(BufReader::new(File::open(path)?), order);
     let mut ports = read("/proc/self/net/tcp")?;
@@ -44,7 +44,7 @@ pub(crate) fn listening() -> io::Result<BTreeMap<OpenPort, Inode>> {
     Ok(ports)
 }
 
-fn listeners_in(table: impl BufRead, order: Order) -> io::Result<BTreeMap<OpenPort, Inode>> {
+fn listeners_in(table: impl BufRead, order: TableOrder) -> io::Result<BTreeMap<OpenPort, Inode>> {
     let mut ports = BTreeMap::new();
     for line in table.lines().skip(1) {
         let line = line?;
@@ -62,7 +62,7 @@ fn listeners_in(table: impl BufRead, order: Order) -> io::Result<BTreeMap<OpenPo
                 OpenPort { address, owner },
                 inode.parse().map_err(|_| unreadable())?,
             );
-        } else if order == Order::ListenersFirst {
+        } else if order == TableOrder::ListenersFirst {
             break;
         }
     }
@@ -117,8 +117,8 @@ mod tests {
             )
         };
         let all = ["127.0.0.1:1884 7", "127.0.0.1:1885 7", "[::1]:4369 7"];
-        assert_eq!(read(Order::Mixed), all);
-        assert_eq!(read(Order::ListenersFirst), all[..2]);
-        assert!(listeners_in(&b"\nanother format"[..], Order::Mixed).is_err());
+        assert_eq!(read(TableOrder::Mixed), all);
+        assert_eq!(read(TableOrder::ListenersFirst), all[..2]);
+        assert!(listeners_in(&b"\nanother format"[..], TableOrder::Mixed).is_err());
     }
 }

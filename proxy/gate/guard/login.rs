@@ -217,7 +217,7 @@ impl Guard {
             is_guest: login.names().any(|name| name == GUEST),
             lacks_user: login.lacks_user(),
         };
-        self.admission.claim();
+        self.handshake.claim();
         Ok(())
     }
 
@@ -284,7 +284,7 @@ impl Guard {
     pub(crate) fn login_outcome(&self) -> Option<LoginOutcome> {
         match self.login {
             LoginState::Refused(why) => Some(LoginOutcome::Refused(why)),
-            _ if !self.admission.is_accepted() => None,
+            _ if !self.handshake.is_accepted() => None,
             LoginState::Forwarded { is_guest: true, .. } if self.broker.may_keep_guest_local() => {
                 Some(LoginOutcome::AcceptedAsGuest)
             }

@@ -12,11 +12,11 @@
 //! | a message is allowed | [`Recorder::allowed`] |
 //! | a message is over its limit | [`Guard::over_limit`] |
 
-mod admission;
 mod deliveries;
 mod escalation;
 mod events;
 mod excess;
+mod handshake;
 mod job_supply;
 mod keep_alive;
 mod login;
@@ -26,12 +26,12 @@ pub(crate) mod token;
 
 use std::sync::Arc;
 
-use self::admission::Admission;
-pub(crate) use self::admission::{Unadmitted, observe_control};
 use self::deliveries::DeliveryKinds;
 pub(crate) use self::escalation::{Circumstances, Escalation};
 pub(crate) use self::events::EventQueue;
 pub(crate) use self::excess::{Excess, size_exceeded};
+use self::handshake::HandshakeProgress;
+pub(crate) use self::handshake::{Unadmitted, observe_control};
 use self::job_supply::JobSupply;
 pub(crate) use self::job_supply::StopScope;
 pub(crate) use self::keep_alive::KeepAlive;
@@ -57,7 +57,7 @@ pub(crate) struct Guard {
     grammar: Grammar,
     names: Names,
     login: LoginState,
-    admission: Admission,
+    handshake: HandshakeProgress,
     /// The limits of the client, once it is identified.
     limits: Option<Limits>,
     /// Whether messages from a side can be refused under these limits.
@@ -73,7 +73,7 @@ pub(crate) struct Guard {
     broker: BrokerKind,
     /// Whether the broker has called itself RabbitMQ, so that this is more than an assumption.
     has_met_rabbitmq: bool,
-    reading: Reading,
+    reading: ReadingMode,
     /// The first ceiling that the connection exceeded.
     exceeded: Option<Box<Ceiling>>,
     /// The first close that a peer has sent.
@@ -95,7 +95,7 @@ pub(crate) struct Grammar {
 
 /// What the gate does with frames within the limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Reading {
+enum ReadingMode {
     /// It reads and forwards them.
     Frames,
     /// It also changes them, so it can never stop reading.
@@ -125,7 +125,7 @@ impl Guard {
             grammar,
             names: Names::new(opening),
             login: LoginState::default(),
-            admission: Admission::default(),
+            handshake: HandshakeProgress::default(),
             limits: None,
             refuses: PerSide::default(),
             chosen_action: None,
@@ -135,7 +135,7 @@ impl Guard {
             job_supply: JobSupply::default(),
             broker: BrokerKind::default(),
             has_met_rabbitmq: false,
-            reading: Reading::Frames,
+            reading: ReadingMode::Frames,
             exceeded: None,
             closed_by: None,
             events: EventQueue::default(),
@@ -203,7 +203,7 @@ impl Guard {
             phase: self.phase(),
             standing: match self.limits {
                 None => Standing::Unnamed,
-                Some(_) if self.admission.is_accepted() => Standing::Accepted,
+                Some(_) if self.handshake.is_accepted() => Standing::Accepted,
                 Some(_) => Standing::Claimed,
             },
             is_refused: self.is_refused(),
@@ -232,7 +232,7 @@ impl Guard {
             broker: self.enforces() && self.has_limit(Side::Broker),
         };
         self.chosen_action = policy.action_for(&self.names.all(self.grammar.addresses));
-        self.admission.claim();
+        self.handshake.claim();
     }
 
     /// Records the AMQP 1.0 broker. Until then sizegate assumes RabbitMQ, so that no message can pass as a management
@@ -363,7 +363,7 @@ impl Guard {
     /// Requests to change messages within their limits. Returns whether that is allowed.
     pub(crate) fn begin_rewriting(&mut self) -> bool {
         if self.enforces() {
-            self.reading = Reading::Rewriting;
+            self.reading = ReadingMode::Rewriting;
         }
         self.enforces()
     }
@@ -372,7 +372,7 @@ impl Guard {
     pub(crate) fn only_observes(&self) -> bool {
         // A broker may send its open before the client has sent its names.
         let is_known =
-            self.admission.is_accepted() && self.limits.is_some() && self.check_logged_in().is_ok();
+            self.handshake.is_accepted() && self.limits.is_some() && self.check_logged_in().is_ok();
         if is_known && !self.grammar.repeats_login {
             let paces = self.enforces() && self.settings.policy.quotas().is_some();
             !self.refuses.client && !self.refuses.broker && !paces
@@ -384,13 +384,13 @@ impl Guard {
     /// Whether all bytes are forwarded unread.
     #[inline]
     pub(crate) fn is_unread(&self) -> bool {
-        self.reading == Reading::Unread
+        self.reading == ReadingMode::Unread
     }
 
     /// Forwards all bytes unread from now on, if that is allowed. Returns whether it is.
     pub(crate) fn stop_reading(&mut self) -> bool {
         if self.may_stop_reading() {
-            self.reading = Reading::Unread;
+            self.reading = ReadingMode::Unread;
             self.end_handshake();
         }
         self.is_unread()
@@ -463,7 +463,7 @@ impl Guard {
     }
 
     fn may_stop_reading(&self) -> bool {
-        self.only_observes() && self.reading != Reading::Rewriting
+        self.only_observes() && self.reading != ReadingMode::Rewriting
     }
 
     #[inline]

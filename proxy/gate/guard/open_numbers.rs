@@ -14,14 +14,14 @@ pub(crate) type Jobs<Source = ()> = OpenNumbers<Source, 64>;
 #[derive(Debug)]
 pub(crate) struct OpenNumbers<Source, const MAX_RUNS: usize> {
     /// In ascending order and without overlaps; fewer than `MAX_RUNS`.
-    runs: VecDeque<Run<Source>>,
+    runs: VecDeque<NumberRun<Source>>,
     /// The newest number that may count as open only because two runs were merged.
     unsure_up_to: u64,
 }
 
 /// `first <= last`.
 #[derive(Clone, Copy, Debug)]
-struct Run<Source> {
+struct NumberRun<Source> {
     first: u64,
     last: u64,
     source: Source,
@@ -73,7 +73,7 @@ impl<Source: Copy + PartialEq, const MAX_RUNS: usize> OpenNumbers<Source, MAX_RU
 
     /// The memory in bytes that grows with answers out of order.
     pub(crate) fn weight(&self) -> usize {
-        self.runs.len().saturating_sub(1) * size_of::<Run<Source>>()
+        self.runs.len().saturating_sub(1) * size_of::<NumberRun<Source>>()
     }
 
     /// Records a message.
@@ -96,7 +96,7 @@ impl<Source: Copy + PartialEq, const MAX_RUNS: usize> OpenNumbers<Source, MAX_RU
             let (first, last) = (number, number);
             self.insert(
                 self.runs.len(),
-                Run {
+                NumberRun {
                     first,
                     last,
                     source,
@@ -132,7 +132,7 @@ impl<Source: Copy + PartialEq, const MAX_RUNS: usize> OpenNumbers<Source, MAX_RU
     pub(crate) fn merge_runs(&mut self) -> Option<u64> {
         let last = self.runs.back().filter(|_| self.runs.len() > 1)?.last;
         let oldest = self.runs.pop_front()?;
-        self.runs = VecDeque::from([Run { last, ..oldest }]);
+        self.runs = VecDeque::from([NumberRun { last, ..oldest }]);
         self.unsure_up_to = last;
         Some(last)
     }
@@ -157,7 +157,7 @@ impl<Source: Copy + PartialEq, const MAX_RUNS: usize> OpenNumbers<Source, MAX_RU
 
     /// If there are too many runs, the two oldest become one, and the deliveries between them count as open again. That
     /// can cost a worker its channel after a refusal, whereas forgetting a run could cost it a job.
-    fn insert(&mut self, at: usize, run: Run<Source>) {
+    fn insert(&mut self, at: usize, run: NumberRun<Source>) {
         debug_assert!(run.first <= run.last, "no run is empty");
         debug_assert!(self.runs.len() < MAX_RUNS);
         debug_assert!(

@@ -22,12 +22,12 @@ use tokio::task::coop::has_budget_remaining;
 use tokio::time::Instant;
 
 use super::Awaited;
-use crate::services::memory::{Memory, Permit, Permits, Precedence, Reservation, WindowFit};
+use crate::services::memory::{Memory, Permit, PermitOrder, Permits, Reservation, WindowFit};
 use crate::transport::{Records, Socket};
 
 /// The claim of a client to a permit. Boxed, because most connections never have one.
 #[derive(Debug, Default)]
-pub(super) struct Claim(Option<Box<ClaimState>>);
+pub(super) struct PermitClaim(Option<Box<ClaimState>>);
 
 #[derive(Debug)]
 enum ClaimState {
@@ -47,7 +47,7 @@ enum ClaimState {
     Expired,
 }
 
-impl Claim {
+impl PermitClaim {
     /// If the client waits, its task is woken when this becomes true.
     pub(super) fn has_permit(&mut self, cx: &Context<'_>) -> bool {
         match self.0.as_deref_mut() {
@@ -89,8 +89,8 @@ impl Claim {
             // If the broker has made room meanwhile, the request is made anew.
             (Some(ClaimState::Waiting { permit, .. }), WindowFit::Fits) => permit.may_block(),
             (Some(ClaimState::Waiting { .. }), WindowFit::MayBlock) => None,
-            (Some(_), _) => Some(Precedence::Again),
-            (None, _) => Some(Precedence::First),
+            (Some(_), _) => Some(PermitOrder::Again),
+            (None, _) => Some(PermitOrder::First),
         };
 
         if let Some(precedence) = precedence {
@@ -215,7 +215,7 @@ const BLOCKED_HOLD: Duration = Duration::from_secs(60);
 #[test]
 fn a_permit_does_not_expire_in_a_turn_that_has_not_waited() {
     let (memory, since) = (Memory::default(), Instant::now());
-    let mut claim = Claim::default();
+    let mut claim = PermitClaim::default();
     claim.hold(memory.permits().take(), since);
     let runtime = tokio::runtime::Builder::new_current_thread()
         .build()

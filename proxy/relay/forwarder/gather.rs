@@ -21,7 +21,7 @@ pub(in crate::relay) struct Gathering(Option<Box<Waits>>);
 /// A *position* is the number of bytes that have been taken from the socket.
 #[derive(Debug, Default)]
 struct Waits {
-    current: Option<Wait>,
+    current: Option<MarkWait>,
     /// No wait begins before this position.
     resumes_at: u64,
     /// The bytes that the last miss has gathered.
@@ -33,7 +33,7 @@ struct Waits {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Wait {
+struct MarkWait {
     mark: usize,
     /// The position at its start.
     began_at: u64,
@@ -111,7 +111,7 @@ impl Waits {
         }
         self.current = mark
             .filter(|_| position >= self.resumes_at)
-            .map(|mark| Wait {
+            .map(|mark| MarkWait {
                 mark,
                 began_at: position,
                 until: now + MAX_WAIT,

@@ -20,7 +20,7 @@ use tokio::task::coop;
 use tokio::time::Instant;
 
 use super::buffers::{Buffer, LARGE};
-use super::claim::Claim;
+use super::claim::PermitClaim;
 use super::gather::{Coming, FLOOD_MARK, Gathering};
 use super::sink::Sink;
 use super::sizing::Sizing;
@@ -40,7 +40,7 @@ pub(in crate::relay) struct Source {
     /// Further bytes after those.
     ahead: Option<Box<ReadAhead>>,
     sizes: BufferSizes,
-    claim: Claim,
+    claim: PermitClaim,
     /// Limits the buffer until the broker has accepted the client.
     handshake: Option<HandshakeMemory>,
     read_mode: ReadMode,
@@ -218,7 +218,7 @@ impl Source {
     pub(super) fn claim<'a>(
         &'a mut self,
         socket: &'a mut impl Socket,
-    ) -> Option<(&'a mut Claim, &'a Records)> {
+    ) -> Option<(&'a mut PermitClaim, &'a Records)> {
         let records = socket.records()?;
         let applies = self.sizes.is_to_broker() && self.handshake.is_none();
         applies.then_some((&mut self.claim, records))
@@ -231,7 +231,7 @@ impl Source {
     /// Drops the input and the permit, and returns the input's length.
     pub(super) fn free(&mut self) -> usize {
         let held = self.clear();
-        self.claim = Claim::default();
+        self.claim = PermitClaim::default();
         self.shrink();
         held
     }

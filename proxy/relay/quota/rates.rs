@@ -31,7 +31,7 @@ pub(super) struct Rates {
     charged: Amount,
     /// The messages that were charged when the last one began; `messages_before <= charged.messages`.
     messages_before: u64,
-    position: Position,
+    position: QueuePosition,
     overdraft: Overdraft,
 }
 
@@ -61,7 +61,7 @@ struct Amount {
 ///   +--debt--> Indebted --it is paid--> None
 /// ```
 #[derive(Debug, Default)]
-enum Position {
+enum QueuePosition {
     #[default]
     None,
     /// It waits for its own debt until this time. Meanwhile it must not keep the others from the bucket.
@@ -84,7 +84,7 @@ impl Rates {
             passed: 0,
             charged: Amount::default(),
             messages_before: 0,
-            position: Position::None,
+            position: QueuePosition::None,
             overdraft: Overdraft::None,
         }
     }
@@ -164,7 +164,7 @@ impl Rates {
     #[inline]
     pub(super) fn safe_len(&self, now: Nanos) -> usize {
         // Connections that queue at a bucket send one message at a time.
-        if !matches!(self.position, Position::None) {
+        if !matches!(self.position, QueuePosition::None) {
             return 0;
         }
         let lens = self.rates.iter().map(|rate| match rate.kind {
@@ -180,17 +180,17 @@ impl Rates {
     /// queue, and has to wake itself at [`Rates::deadline`].
     pub(super) fn poll_blocking(&mut self, cx: &mut Context<'_>, now: Nanos) -> Option<&Arc<str>> {
         if let Some(rate) = self.rates.iter().find(|rate| rate.debt_ready_at() > now) {
-            self.position = Position::Indebted(rate.debt_ready_at());
+            self.position = QueuePosition::Indebted(rate.debt_ready_at());
             return Some(&rate.rule);
         }
-        if let Position::Indebted(_) = self.position {
-            self.position = Position::None;
+        if let QueuePosition::Indebted(_) = self.position {
+            self.position = QueuePosition::None;
         }
 
         while let Some(Rate { bucket, rule, .. }) = self.rates.get(self.passed) {
-            if let Position::Queued(queue) = &mut self.position {
+            if let QueuePosition::Queued(queue) = &mut self.position {
                 match queue.poll_acquire(cx) {
-                    Poll::Ready(Some(permit)) => self.position = Position::First(permit),
+                    Poll::Ready(Some(permit)) => self.position = QueuePosition::First(permit),
                     _ => return Some(rule),
                 }
             }
@@ -199,16 +199,16 @@ impl Rates {
                 self.passed += 1;
                 debug_assert!(self.passed <= self.rates.len());
                 self.position = match std::mem::take(&mut self.position) {
-                    Position::First(_permit) => Position::Passing {
+                    QueuePosition::First(_permit) => QueuePosition::Passing {
                         until: now + MAX_PASSING,
                         _permit,
                     },
                     position => position,
                 };
-            } else if let Position::First(_) = self.position {
+            } else if let QueuePosition::First(_) = self.position {
                 return Some(rule);
             } else {
-                self.position = Position::Queued(PollSemaphore::new(bucket.queue()));
+                self.position = QueuePosition::Queued(PollSemaphore::new(bucket.queue()));
             }
         }
 
@@ -237,20 +237,20 @@ impl Rates {
     /// When the task has to run again. Lets the queue move on if a message takes too long to pass.
     pub(super) fn deadline(&mut self) -> Option<Instant> {
         let deadline = match self.position {
-            Position::None | Position::Queued(_) => return None,
-            Position::First(_) => self.rates.get(self.passed)?.bucket.ready_at(),
-            Position::Indebted(until) | Position::Passing { until, .. } => until,
+            QueuePosition::None | QueuePosition::Queued(_) => return None,
+            QueuePosition::First(_) => self.rates.get(self.passed)?.bucket.ready_at(),
+            QueuePosition::Indebted(until) | QueuePosition::Passing { until, .. } => until,
         };
-        if matches!(self.position, Position::Passing { .. }) && deadline <= self.now() {
-            self.position = Position::None;
+        if matches!(self.position, QueuePosition::Passing { .. }) && deadline <= self.now() {
+            self.position = QueuePosition::None;
         }
         Some(self.start + Duration::from_nanos(deadline))
     }
 
     /// Leaves the queue, because the connection is held up by something else.
     pub(super) fn stand_back(&mut self) {
-        if !matches!(self.position, Position::Passing { .. }) {
-            self.position = Position::None;
+        if !matches!(self.position, QueuePosition::Passing { .. }) {
+            self.position = QueuePosition::None;
         }
     }
 
@@ -279,8 +279,8 @@ impl Rates {
         }
 
         let is_charged = messages > 0 || self.rates.iter().all(|it| it.kind == QuotaKind::Bytes);
-        if is_charged && matches!(self.position, Position::Passing { .. }) {
-            self.position = Position::None;
+        if is_charged && matches!(self.position, QueuePosition::Passing { .. }) {
+            self.position = QueuePosition::None;
         }
     }
 

@@ -29,13 +29,13 @@ use crate::services::lock::lock;
 /// The time of one thread. [`TimeShare::run`] has to run on it.
 #[derive(Debug, Default)]
 pub(crate) struct TimeShare {
-    queue: Mutex<Queue>,
+    queue: Mutex<TicketQueue>,
     /// Wakes [`TimeShare::run`].
     has_waiters: Notify,
 }
 
 #[derive(Debug, Default)]
-struct Queue {
+struct TicketQueue {
     /// The tasks that wait for a turn, by the number of their ticket.
     waiting: BTreeMap<u64, Waker>,
     last_number: u64,
@@ -67,7 +67,7 @@ impl TimeShare {
     }
 }
 
-impl Queue {
+impl TicketQueue {
     /// Begins a lap, and wakes as many tasks as could have a turn in it. Those that find no time left queue again.
     fn grant(&mut self, time: Duration) {
         self.granted = time.max(SHORT_TURN);

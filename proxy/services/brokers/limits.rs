@@ -27,7 +27,7 @@ pub(crate) struct BrokerLimits(Mutex<EvidenceTable>);
 #[derive(Debug, Default)]
 struct EvidenceTable {
     /// At most twice [`MAX_BY_USER`].
-    evidence: HashMap<u64, Evidence>,
+    evidence: HashMap<u64, LimitEvidence>,
     /// The conflicts of that evidence.
     logged: BTreeSet<Conflict>,
     hasher: RandomState,
@@ -35,7 +35,7 @@ struct EvidenceTable {
 
 /// A limit that one client has met.
 #[derive(Debug)]
-struct Evidence {
+struct LimitEvidence {
     broker: Arc<str>,
     sign: LimitSign,
     size: Option<u64>,
@@ -79,7 +79,7 @@ impl BrokerLimits {
         }
 
         let rules = rules_of(limits, address);
-        let evidence = Evidence {
+        let evidence = LimitEvidence {
             broker: Arc::clone(broker),
             sign: shown.sign,
             size: shown.size,
@@ -115,7 +115,7 @@ impl BrokerLimits {
     /// The current conflicts, each with the time since a client last met it.
     pub(crate) fn conflicts(&self) -> BTreeMap<Conflict, Duration> {
         let mut table = lock(&self.0);
-        table.retain(Evidence::is_recent);
+        table.retain(LimitEvidence::is_recent);
         let mut conflicts = BTreeMap::new();
         for evidence in table.evidence.values() {
             for conflict in evidence.conflicts() {
@@ -185,8 +185,8 @@ impl BrokerLimits {
 
 impl EvidenceTable {
     /// Clients with the same user, address and largest rule share an entry. In a full table, the rule is enough.
-    fn key(&self, evidence: &Evidence) -> u64 {
-        let Evidence {
+    fn key(&self, evidence: &LimitEvidence) -> u64 {
+        let LimitEvidence {
             broker,
             sign,
             sender,
@@ -216,9 +216,9 @@ impl EvidenceTable {
 
     /// If the same user meets another limit than before, the broker has been changed. What other clients have shown of
     /// the earlier limit is then outdated too.
-    fn forget_outdated_by(&mut self, new: &Evidence) {
+    fn forget_outdated_by(&mut self, new: &LimitEvidence) {
         if new.sign == LimitSign::Refused {
-            return self.retain(Evidence::is_recent);
+            return self.retain(LimitEvidence::is_recent);
         }
         if let Some(old) = self.evidence.get(&self.key(new))
             && old.size != new.size
@@ -232,7 +232,7 @@ impl EvidenceTable {
         }
     }
 
-    fn add(&mut self, evidence: Evidence) {
+    fn add(&mut self, evidence: LimitEvidence) {
         let key = self.key(&evidence);
         match self.evidence.get(&key) {
             None if self.evidence.len() >= 2 * MAX_BY_USER => return,
@@ -257,7 +257,7 @@ impl EvidenceTable {
         }
     }
 
-    fn retain(&mut self, keep: impl Fn(&Evidence) -> bool) {
+    fn retain(&mut self, keep: impl Fn(&LimitEvidence) -> bool) {
         let before = self.evidence.len();
         self.evidence.retain(|_, evidence| keep(evidence));
         if self.evidence.len() < before {
@@ -270,12 +270,12 @@ impl EvidenceTable {
         self.logged = self
             .evidence
             .values()
-            .flat_map(Evidence::conflicts)
+            .flat_map(LimitEvidence::conflicts)
             .collect();
     }
 }
 
-impl Evidence {
+impl LimitEvidence {
     fn is_of(&self, broker: &str, syntax: AddressSyntax) -> bool {
         *self.broker == *broker && self.sender.syntax == syntax
     }
@@ -375,7 +375,7 @@ pub(crate) fn protocol_of(syntax: AddressSyntax) -> &'static str {
     found.expect("each syntax belongs to a protocol").0
 }
 
-/// See [`Evidence::rules`]. A rule without a size leaves the decision to the broker.
+/// See [`LimitEvidence::rules`]. A rule without a size leaves the decision to the broker.
 fn rules_of(limits: &Limits, address: &str) -> Vec<Limit> {
     let mut rules = match address {
         "" => Vec::from_iter(applicable_limits(limits, Direction::ToBroker)),

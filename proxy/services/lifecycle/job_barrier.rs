@@ -51,12 +51,12 @@ pub(crate) struct BarrierMember {
     /// None unless that close is due, and has no answer yet.
     closing_first: Option<TaskTrackerToken>,
     /// None unless it is a worker that waits for the reports of the others.
-    reports: Option<Wait>,
+    reports: Option<BarrierWait>,
     /// None unless its close waits.
-    stops: Option<Wait>,
+    stops: Option<BarrierWait>,
 }
 
-type Wait = Pin<Box<dyn Future<Output = ()> + Send + Sync>>;
+type BarrierWait = Pin<Box<dyn Future<Output = ()> + Send + Sync>>;
 
 impl Default for JobBarrier {
     fn default() -> Self {
@@ -136,7 +136,7 @@ impl BarrierMember {
         cx: &mut Context<'_>,
     ) -> bool {
         self.unreported = None;
-        let mut is_over = |wait: &mut Wait| wait.as_mut().poll(cx).is_ready();
+        let mut is_over = |wait: &mut BarrierWait| wait.as_mut().poll(cx).is_ready();
         if self.reports.take_if(&mut is_over).is_some() {
             gate.shut_down(ShutdownCommand::CancelIfShared(&mut |queue| {
                 let is_shared = barrier.consumers_of(queue).served > 1;

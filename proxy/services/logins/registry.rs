@@ -18,7 +18,7 @@ use crate::services::lock::lock;
 #[derive(Debug, Default)]
 pub(crate) struct LoginRegistry {
     hasher: RandomState,
-    latest: Mutex<HashedMap<LoginKey, Arc<Entry>>>,
+    latest: Mutex<HashedMap<LoginKey, Arc<LoginEntry>>>,
 }
 
 /// A keyed hash of names, so that their length costs nothing.
@@ -27,7 +27,7 @@ pub(crate) struct LoginKey(u64);
 
 /// How a login reaches a connection. Only the task of that connection can look at its sockets.
 #[derive(Debug)]
-struct Entry {
+struct LoginEntry {
     task: Waker,
     credentials: Credentials,
     /// Whether `waiters` has an element. It changes only under that lock.
@@ -51,7 +51,7 @@ pub(crate) type Release = oneshot::Receiver<()>;
 pub(crate) struct Registration {
     registry: Arc<LoginRegistry>,
     key: LoginKey,
-    entry: Arc<Entry>,
+    entry: Arc<LoginEntry>,
 }
 
 impl LoginRegistry {
@@ -66,7 +66,7 @@ impl LoginRegistry {
         credentials: Credentials,
         task: Waker,
     ) -> (Registration, Option<Release>) {
-        let entry = Arc::new(Entry {
+        let entry = Arc::new(LoginEntry {
             task,
             credentials,
             is_awaited: AtomicBool::new(false),
@@ -92,7 +92,7 @@ impl LoginRegistry {
     }
 }
 
-impl Entry {
+impl LoginEntry {
     fn add_waiter(&self, credentials: Credentials) -> Release {
         let (release, released) = oneshot::channel();
         let mut waiters = lock(&self.waiters);

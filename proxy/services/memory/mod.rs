@@ -23,7 +23,7 @@ pub(crate) mod tests;
 pub(crate) use budget::{Budget, Loan, Priority};
 pub(crate) use container::{CgroupLimit, Container, Gauge, MemoryUsage};
 pub(crate) use heap::{avoid_huge_pages, return_freed_memory};
-pub(crate) use permits::{Permit, Permits, Precedence, WindowFit};
+pub(crate) use permits::{Permit, PermitOrder, Permits, WindowFit};
 pub(crate) use pressure::{Pressure, Rest, TurnMemory};
 pub(crate) use room::{ChargedBuffers, ClientCost, FirstBuffers, Reservation, Room};
 pub(crate) use run_queue::RunQueue;

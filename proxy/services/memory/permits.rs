@@ -31,11 +31,11 @@ struct PermitTable {
     blocked: AtomicUsize,
     /// The bytes reserved for slow senders, which have passed their permits on.
     slow: Arc<AtomicUsize>,
-    queue: Mutex<Queue>,
+    queue: Mutex<PermitQueue>,
 }
 
 #[derive(Debug, Default)]
-struct Queue {
+struct PermitQueue {
     /// At most one for each connection. An entry is removed when its permit is granted.
     waiting: BTreeMap<QueueKey, Waker>,
     last_serial: u64,
@@ -45,13 +45,13 @@ struct Queue {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct QueueKey {
     fit: WindowFit,
-    precedence: Precedence,
+    precedence: PermitOrder,
     serial: u64,
 }
 
 /// The order in which waiting clients get their permits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Precedence {
+pub(crate) enum PermitOrder {
     /// The client was quiet. A single message does not wait for the clients that send all the time.
     First,
     /// The client has just had a permit.
@@ -111,7 +111,7 @@ impl Permits {
     }
 
     /// Queues a request behind the waiting clients of the same precedence.
-    pub(crate) fn request(&self, precedence: Precedence, fit: WindowFit) -> Permit {
+    pub(crate) fn request(&self, precedence: PermitOrder, fit: WindowFit) -> Permit {
         let mut queue = self.lock();
         queue.last_serial += 1;
         let serial = queue.last_serial;
@@ -134,7 +134,7 @@ impl Permits {
     }
 
     /// Gives the free permits to the first clients in the queue.
-    fn grant(&self, mut queue: MutexGuard<'_, Queue>) {
+    fn grant(&self, mut queue: MutexGuard<'_, PermitQueue>) {
         loop {
             let fits = [WindowFit::Fits, WindowFit::MayBlock].into_iter();
             let served = fits.filter(|fit| self.has_free(*fit));
@@ -158,16 +158,16 @@ impl Permits {
         self.0.taken.load(Relaxed) < size + ignored
     }
 
-    fn lock(&self) -> MutexGuard<'_, Queue> {
+    fn lock(&self) -> MutexGuard<'_, PermitQueue> {
         lock(&self.0.queue)
     }
 }
 
-impl Queue {
+impl PermitQueue {
     fn first(&self, fit: WindowFit) -> Option<QueueKey> {
         let lowest = QueueKey {
             fit,
-            precedence: Precedence::First,
+            precedence: PermitOrder::First,
             serial: 0,
         };
         let (key, _) = self.waiting.range(lowest..).next()?;
@@ -188,7 +188,7 @@ impl Permit {
     }
 
     /// The precedence of a request with [`WindowFit::MayBlock`], unless it is known to be granted.
-    pub(crate) fn may_block(&self) -> Option<Precedence> {
+    pub(crate) fn may_block(&self) -> Option<PermitOrder> {
         let key = self.key.filter(|it| it.fit == WindowFit::MayBlock);
         key.map(|it| it.precedence)
     }
@@ -241,7 +241,7 @@ const LIMIT_FOR_EACH: usize = 1 << 20;
 
 #[cfg(test)]
 mod tests {
-    use super::Precedence::{Again, First};
+    use super::PermitOrder::{Again, First};
     use super::WindowFit::{Fits, MayBlock};
     use super::*;
 

@@ -38,8 +38,8 @@ struct Backlog {
     /// Whether the thread sleeps until it is woken.
     is_asleep: bool,
     lines: VecDeque<(Urgency, Box<[u8]>)>,
-    usual: Share,
-    debug: Share,
+    usual: QueueShare,
+    debug: QueueShare,
 }
 
 /// Each kind of line has a share of its own, so that following a client displaces no warning.
@@ -50,7 +50,7 @@ pub(super) enum Urgency {
 }
 
 #[derive(Debug)]
-struct Share {
+struct QueueShare {
     /// The size of its lines that are not written yet; `bytes <= max_bytes`.
     bytes: usize,
     max_bytes: usize,
@@ -58,7 +58,7 @@ struct Share {
     dropped: u64,
 }
 
-impl Share {
+impl QueueShare {
     const fn new(max_bytes: usize) -> Self {
         Self {
             bytes: 0,
@@ -69,7 +69,7 @@ impl Share {
 }
 
 impl Backlog {
-    fn share(&mut self, urgency: Urgency) -> &mut Share {
+    fn share(&mut self, urgency: Urgency) -> &mut QueueShare {
         match urgency {
             Urgency::Usual => &mut self.usual,
             Urgency::Debug => &mut self.debug,
@@ -106,8 +106,8 @@ impl LogQueue {
                 has_thread: false,
                 is_asleep: false,
                 lines: VecDeque::new(),
-                usual: Share::new(MAX_BYTES),
-                debug: Share::new(MAX_DEBUG_BYTES),
+                usual: QueueShare::new(MAX_BYTES),
+                debug: QueueShare::new(MAX_DEBUG_BYTES),
             }),
             filled: Condvar::new(),
             emptied: Condvar::new(),

@@ -26,11 +26,11 @@ pub(crate) struct RuleMetrics {
     families: Families,
     /// None if a program has made the metrics by itself.
     settings: Option<SharedSettings>,
-    table: Mutex<RuleTable>,
+    table: Mutex<SeriesTable>,
 }
 
 #[derive(Debug, Default)]
-struct RuleTable {
+struct SeriesTable {
     /// The policy whose rules these are.
     policy: Option<Arc<Policy>>,
     /// By label and direction: the largest size of each period, the current one first.
@@ -123,7 +123,7 @@ impl RuleMetrics {
     }
 
     /// The table for the policy in force. A connection may use a new policy before the reload has been announced.
-    fn current_table(&self) -> MutexGuard<'_, RuleTable> {
+    fn current_table(&self) -> MutexGuard<'_, SeriesTable> {
         let mut table = lock(&self.table);
         if let Some(settings) = &self.settings {
             let policy = &settings.current().policy;
@@ -139,7 +139,7 @@ impl RuleMetrics {
     }
 
     #[cold]
-    fn replace_rules(&self, table: &mut RuleTable, policy: &Arc<Policy>) {
+    fn replace_rules(&self, table: &mut SeriesTable, policy: &Arc<Policy>) {
         table.collect_sizes();
         let mut dated = std::mem::take(&mut table.dated);
         let names = policy
@@ -206,7 +206,7 @@ impl RuleMetrics {
     }
 }
 
-impl RuleTable {
+impl SeriesTable {
     /// The series for the rule with this text.
     fn key_of(&self, rule: &str, direction: Direction) -> SeriesKey {
         let own = key(&label(rule), direction);

@@ -24,7 +24,7 @@ pub(crate) struct MemoryLimit {
 }
 
 /// The level that the log has shown last.
-struct Logged {
+struct LoggedLevel {
     level: ShortageLevel,
     at: Instant,
 }
@@ -62,7 +62,7 @@ impl MemoryLimit {
         let gauges = &metrics.families;
         memory.set_sizing_rule(self.cost, self.charged_buffers());
 
-        let mut logged = Logged {
+        let mut logged = LoggedLevel {
             level: ShortageLevel::None,
             at: Instant::now(),
         };
@@ -124,7 +124,7 @@ impl MemoryLimit {
         memory: &Memory,
         metrics: &MetricRegistry,
         traffic: &Traffic,
-        logged: &mut Logged,
+        logged: &mut LoggedLevel,
     ) {
         let level = match memory.pressure() {
             Pressure::Closing | Pressure::Critical => ShortageLevel::Closing,

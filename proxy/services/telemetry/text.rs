@@ -25,7 +25,7 @@ where
         mut writer: Writer<'_>,
         event: &Event<'_>,
     ) -> fmt::Result {
-        let mut line = Line(String::with_capacity(USUAL_LEN));
+        let mut line = LogLine(String::with_capacity(USUAL_LEN));
         let now = SystemTime::now().max(UNIX_EPOCH);
         write!(line.0, "{}", humantime::format_rfc3339_micros(now))?;
         line.0 += match *event.metadata().level() {
@@ -41,9 +41,9 @@ where
     }
 }
 
-struct Line(String);
+struct LogLine(String);
 
-impl Line {
+impl LogLine {
     fn begin(&mut self, field: &Field) {
         self.0.push(' ');
         // The message is the first field. It is a constant, so it needs no escapes.
@@ -54,7 +54,7 @@ impl Line {
     }
 }
 
-impl Visit for Line {
+impl Visit for LogLine {
     fn record_str(&mut self, field: &Field, text: &str) {
         let is_plain = |byte| matches!(byte, b' '..=b'~') && byte != b'"' && byte != b'\\';
         if !text.bytes().all(is_plain) {

@@ -45,7 +45,7 @@ pub use figures::Latest;
 pub(crate) use figures::histogram::SizeHistogram;
 pub use figures::history::Sums;
 pub(crate) use figures::{ByDirection, Figures, Load, Loads, Tally};
-pub(crate) use intake::note::{COPY_FACTOR, Note, Route};
+pub(crate) use intake::note::{COPY_FACTOR, ClientRoute, Note};
 pub(crate) use intake::sampler::{MAX_UNSAMPLED, RULE_PERIOD};
 pub(crate) use problems::kind::ProblemKind;
 pub(crate) use problems::loops::MAX_SHARERS;
@@ -76,8 +76,8 @@ use intake::note::SampledMessage;
 use intake::sampler::{Sampler, SharedSampling};
 use problems::ProblemList;
 use problems::loops::{Departure, LoopDetector};
-use senders::clients::{KnownCounters, ListedClients, Row};
-use senders::logins::{Login, LoginTables, OpenConnection};
+use senders::clients::{KnownCounters, ListedClients, RowState};
+use senders::logins::{AcceptedLogin, LoginTables, OpenConnection};
 use senders::user_counters::UserCounters;
 use senders::users::ListedUsers;
 use sizes::classes::SizeClasses;
@@ -85,7 +85,7 @@ use sizes::earlier;
 use sizes::messages::{NotedMessages, Refusals};
 use sizes::replay::{self, Reassignment};
 use timeline::clock::WallClock;
-use timeline::{Rankings, Reading, Timeline, Visit};
+use timeline::{Rankings, Timeline, TotalsReading, Visit};
 
 use crate::services::lock::lock;
 use crate::services::names::ConnectionFields;
@@ -184,8 +184,8 @@ impl ConnectionTraffic {
         denied
     }
 
-    fn route(&self) -> Option<Route> {
-        Some(Route {
+    fn route(&self) -> Option<ClientRoute> {
+        Some(ClientRoute {
             upstream: self.upstream.clone()?,
             is_unlimited: self.broker_limit == u32::MAX,
         })
@@ -234,7 +234,7 @@ impl Traffic {
         limits: &Limits,
         advertised: Option<u64>,
     ) {
-        let login = Login {
+        let login = AcceptedLogin {
             fields,
             // AMQP 1.0 advertises a limit later, for each link.
             can_be_told: advertised.is_some() || limits.syntax() == AddressSyntax::Node,
@@ -317,7 +317,7 @@ impl Traffic {
             if !connection.samples.is_empty() {
                 self.add_denied(connection);
             }
-            if row == Row::Found || may_need_row {
+            if row == RowState::Found || may_need_row {
                 // A new row may lack the earlier messages of this connection, so it needs a sample.
                 connection.sampler.begin_anew(&self.sampling);
             }
@@ -411,8 +411,8 @@ impl Traffic {
         })
     }
 
-    fn reading(&self, sums: [Sums; 2]) -> Reading {
-        Reading {
+    fn reading(&self, sums: [Sums; 2]) -> TotalsReading {
+        TotalsReading {
             sums,
             denied: self.denied.read(),
         }

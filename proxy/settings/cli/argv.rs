@@ -9,7 +9,7 @@ use std::ffi::{OsStr, OsString};
 use std::iter::Peekable;
 use std::net::SocketAddr;
 
-use super::definitions::{DEFINITIONS, Flag, HELP, Scope, definition};
+use super::definitions::{DEFINITIONS, Flag, FlagScope, HELP, definition};
 use super::subcommands::subcommands;
 use super::{advice, guesses, values, without_password};
 
@@ -50,11 +50,11 @@ impl Splitter {
     }
 
     /// The scope of the flags that are advised.
-    fn scope(&self) -> Scope {
+    fn scope(&self) -> FlagScope {
         if self.is_for_file {
-            Scope::LimitsFile
+            FlagScope::LimitsFile
         } else {
-            Scope::CommandLine
+            FlagScope::CommandLine
         }
     }
 
@@ -220,22 +220,22 @@ fn is_unit(word: &str) -> bool {
 }
 
 /// Names the flag that was probably meant.
-fn advise(name: &str, scope: Scope) -> String {
-    if let Some(advice) = guesses::answer(name).filter(|_| scope == Scope::CommandLine) {
+fn advise(name: &str, scope: FlagScope) -> String {
+    if let Some(advice) = guesses::answer(name).filter(|_| scope == FlagScope::CommandLine) {
         return advice;
     }
     let listed = DEFINITIONS
         .iter()
-        .filter(|it| [scope, Scope::LimitsFile].contains(&it.scope));
+        .filter(|it| [scope, FlagScope::LimitsFile].contains(&it.scope));
     match advice::meant(name, &Vec::from_iter(listed.map(|it| it.flag.name))) {
         Some(flag) => format!("did you mean {flag}?"),
         None => SEE_HELP.to_owned(),
     }
 }
 
-fn no_flag(word: &str, scope: Scope) -> String {
+fn no_flag(word: &str, scope: FlagScope) -> String {
     let (example, meant) = match (scope, definition(&format!("--{}", name(word)))) {
-        (Scope::LimitsFile, meant) => (
+        (FlagScope::LimitsFile, meant) => (
             "--limit user:alice=1Mi",
             meant.filter(|it| it.scope == scope),
         ),
@@ -243,7 +243,7 @@ fn no_flag(word: &str, scope: Scope) -> String {
     };
     let advice = match meant {
         Some(meant) => format!("did you mean {}?", meant.flag.name),
-        None if scope != Scope::LimitsFile && word.chars().all(char::is_alphabetic) => {
+        None if scope != FlagScope::LimitsFile && word.chars().all(char::is_alphabetic) => {
             let names = Vec::from_iter(subcommands().iter().map(|it| it.name)).join(", ");
             format!(
                 "expected flags only, such as {example}, and quotation marks around a value with spaces; or a command as the first word: {names}"

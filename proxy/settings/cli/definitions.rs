@@ -66,12 +66,12 @@ impl Flag {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Definition {
     pub(crate) flag: Flag,
-    pub(crate) scope: Scope,
+    pub(crate) scope: FlagScope,
 }
 
 /// Where a flag may be written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Scope {
+pub(crate) enum FlagScope {
     CommandLine,
     /// Also in the limits file, where it can change while sizegate runs.
     LimitsFile,
@@ -89,7 +89,7 @@ pub(crate) static DEFINITIONS: LazyLock<Vec<Definition>> = LazyLock::new(|| {
     let mut all = Vec::from_iter(Flags::get_args_info().flags.iter().map(|info| {
         // argh adds `--help`, which has no field.
         let section = Flags::section_of(info.long);
-        let (topic, scope) = section.unwrap_or(("operation", Scope::CommandLine));
+        let (topic, scope) = section.unwrap_or(("operation", FlagScope::CommandLine));
         let flag = Flag::of(info, topic);
         Definition { flag, scope }
     }));
@@ -103,7 +103,9 @@ pub(super) fn definition(name: &str) -> Option<&'static Definition> {
 
 /// All flags of the help text, in its order.
 pub fn flags() -> Vec<Flag> {
-    let listed = DEFINITIONS.iter().filter(|it| it.scope != Scope::Hidden);
+    let listed = DEFINITIONS
+        .iter()
+        .filter(|it| it.scope != FlagScope::Hidden);
     listed.map(|it| it.flag).collect()
 }
 

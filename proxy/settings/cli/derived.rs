@@ -26,7 +26,7 @@ macro_rules! declare_flags {
 
         impl Flags {
             /// The heading and the scope of a flag's section.
-            pub(super) fn section_of(flag: &str) -> Option<(&'static str, Scope)> {
+            pub(super) fn section_of(flag: &str) -> Option<(&'static str, FlagScope)> {
                 match &*Self::field_name(flag) {
                     $($(stringify!($field))|+ => Some(($heading, $scope)),)+
                     _ => None,

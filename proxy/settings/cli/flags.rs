@@ -19,7 +19,7 @@ use parsers::proxy_protocol::Version;
 use tokio_rustls::rustls::pki_types::ServerName;
 use tracing::Level;
 
-use super::definitions::Scope;
+use super::definitions::FlagScope;
 use super::derived::declare_flags;
 use super::{
     AdminAddress, DrainJobs, ForListener, ListenAddress, OnBrokerDown, Shell, Upstream, values,
@@ -27,7 +27,7 @@ use super::{
 use crate::services::telemetry::LogFormat;
 
 declare_flags! {
-    ["connections", Scope::CommandLine]
+    ["connections", FlagScope::CommandLine]
 
     /// where clients connect, and how: by tcp:// (the default), tls://, ws:// or wss://; port 0 picks a free
     /// one. Repeatable, required
@@ -83,7 +83,7 @@ declare_flags! {
     #[argh(option, arg_name = "NAME", from_str_fn(values::user))]
     local_user: Vec<String>,
 
-    ["limits", Scope::LimitsFile]
+    ["limits", FlagScope::LimitsFile]
 
     /// the largest message that a client may send, inclusive; 0 is no limit [default: 0]
     #[argh(option, arg_name = "SIZE", default = "ByteSize(0)", from_str_fn(values::size))]
@@ -143,7 +143,7 @@ declare_flags! {
     #[argh(option, arg_name = "message|body", default = "AmqpSize::Message", from_str_fn(values::amqp_size))]
     amqp_size: AmqpSize,
 
-    ["refusals", Scope::LimitsFile]
+    ["refusals", FlagScope::LimitsFile]
 
     /// what to do with a message over its limit: reject only the message, close its link or channel, or close
     /// the connection [default: reject]
@@ -176,7 +176,7 @@ declare_flags! {
     #[argh(option, arg_name = "SELECTORS")]
     debug_for: Vec<String>,
 
-    ["timeouts", Scope::CommandLine]
+    ["timeouts", FlagScope::CommandLine]
 
     /// the time from accepting a client to its CONNECT, without the wait for the broker [default: 30s]
     #[argh(option, arg_name = "DURATION", default = "Duration::from_secs(30)", from_str_fn(values::duration))]
@@ -210,7 +210,7 @@ declare_flags! {
     #[argh(option, arg_name = "DURATION", from_str_fn(values::keepalive))]
     tcp_keepalive: Option<Duration>,
 
-    ["TLS", Scope::CommandLine]
+    ["TLS", FlagScope::CommandLine]
 
     /// the certificate for clients of tls:// and wss:// listeners, followed by those of its issuers (PEM). If
     /// no listener has a scheme, all serve TLS. Once for each listener, and once for all others
@@ -277,7 +277,7 @@ declare_flags! {
     #[argh(option, arg_name = "FILE", from_str_fn(values::file))]
     upstream_tls_key: Option<PathBuf>,
 
-    ["operation", Scope::CommandLine]
+    ["operation", FlagScope::CommandLine]
 
     /// more flags of the sections "limits" and "refusals", one a line; a change applies to all connected
     /// clients
@@ -339,7 +339,7 @@ declare_flags! {
     #[argh(switch)]
     version: bool,
 
-    ["deprecated", Scope::Hidden]
+    ["deprecated", FlagScope::Hidden]
 
     /// the earlier name of --reload-interval [default: 1m]
     #[argh(option, arg_name = "DURATION", default = "Duration::from_secs(60)", from_str_fn(values::duration))]

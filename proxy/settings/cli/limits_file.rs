@@ -8,7 +8,7 @@ use std::ffi::OsString;
 use certs::text::{clean, is_dash};
 
 use super::argv::Splitter;
-use super::definitions::{Scope, definition};
+use super::definitions::{FlagScope, definition};
 use super::{Invocation, without_url_password};
 
 impl Invocation {
@@ -40,7 +40,7 @@ impl Invocation {
             for mut flag in flags {
                 let name = flag.flag;
                 flag.line = Some(number);
-                faults.extend(match definition(name).filter(|flag| flag.scope == Scope::LimitsFile) {
+                faults.extend(match definition(name).filter(|flag| flag.scope == FlagScope::LimitsFile) {
                     None => Some(format!(
                         "{name} is not allowed here: use it on the command line, and only flags of the sections \
                          \"limits\" and \"refusals\" in this file"

@@ -42,7 +42,7 @@ pub use stop::{EarlyExit, FAILED, OutputStream};
 pub(crate) use values::{DrainJobs, OnBrokerDown, ambiguous_month, duration, on_oversize};
 pub use values::{Shell, server_name};
 
-use self::definitions::{HELP, Scope, definition};
+use self::definitions::{FlagScope, HELP, definition};
 use self::passwords::without_password;
 use self::per_listener::ListenerFlag;
 
@@ -74,7 +74,7 @@ impl Invocation {
 
     /// The flags of the command line that a limits file could have too, each as one word.
     pub(crate) fn typed_limits(&self) -> Vec<String> {
-        let is_limit = |flag| definition(flag).is_some_and(|it| it.scope == Scope::LimitsFile);
+        let is_limit = |flag| definition(flag).is_some_and(|it| it.scope == FlagScope::LimitsFile);
         let typed = self.typed.iter();
         let typed = typed.filter(|it| it.line.is_none() && is_limit(it.flag));
         let words = typed.map(|it| match &it.value {

@@ -443,7 +443,7 @@ fn a_flag_in_the_limits_file_means_what_it_means_on_the_command_line() {
     let (empty, _) = read(iter::empty());
     let allowed = definitions::DEFINITIONS
         .iter()
-        .filter(|it| it.scope == Scope::LimitsFile);
+        .filter(|it| it.scope == FlagScope::LimitsFile);
     for flag in allowed.map(|it| it.flag) {
         let words = Vec::from_iter(iter::once(flag.name).chain(example(&flag)));
         let (typed, _) = read(words.iter().map(OsString::from));

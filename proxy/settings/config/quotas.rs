@@ -68,7 +68,7 @@ pub(super) fn read(
 }
 
 /// The value of a rule.
-struct Amount {
+struct QuotaValue {
     /// What it counts.
     kinds: &'static [QuotaKind],
     /// How much it allows in each period; 0 is no limit.
@@ -83,7 +83,7 @@ pub(super) fn is_rate(value: &str) -> bool {
 }
 
 /// `SIZE/PERIOD` or `Nmsg/PERIOD`. A plain 0 lifts both kinds of rate.
-fn rate(value: &str) -> Result<Amount, String> {
+fn rate(value: &str) -> Result<QuotaValue, String> {
     use QuotaKind::{Bytes, Messages};
     let (amount, period) = match value.split_once('/') {
         Some((amount, period)) => (amount.trim(), period.trim()),
@@ -131,7 +131,7 @@ fn rate(value: &str) -> Result<Amount, String> {
         }
     };
 
-    Ok(Amount {
+    Ok(QuotaValue {
         kinds,
         most,
         period,
@@ -155,9 +155,9 @@ fn like_bits(amount: &str, period: &str) -> Option<String> {
     ))
 }
 
-fn connections(value: &str) -> Result<Amount, String> {
+fn connections(value: &str) -> Result<QuotaValue, String> {
     let amount = if is_none(value) { 0 } else { count(value)? };
-    Ok(Amount {
+    Ok(QuotaValue {
         kinds: &[QuotaKind::Connections],
         most: amount,
         period: Duration::ZERO,

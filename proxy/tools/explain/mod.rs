@@ -65,10 +65,10 @@ pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
         ));
     }
 
-    let message = Message::parse(&text).map_err(|fault| {
+    let message = MessageNames::parse(&text).map_err(|fault| {
         let meant = corrected(&text, "KEY");
         faults.push(
-            match meant.map(|text| Message::parse(&text).map(|_| text)) {
+            match meant.map(|text| MessageNames::parse(&text).map(|_| text)) {
                 Some(Err(other)) => format!("explain: {other}; {EXAMPLE}"),
                 Some(Ok(meant)) => format!("explain: {fault}; write {}", cli::quoted(&meant)),
                 None => format!("explain: {fault}; {EXAMPLE}"),
@@ -96,7 +96,7 @@ pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
 fn explain_running(
     listen: Option<&str>,
     protocol: Option<ProtocolChoice>,
-    message: &Message,
+    message: &MessageNames,
 ) -> Result<String, EarlyExit> {
     let (json, unloaded_edit) = ask_for_snapshot("explain --running", listen)?;
     let snapshots = Snapshots::of_answer(&json)?;
@@ -110,9 +110,9 @@ fn explain_running(
 }
 
 /// The names of a message and its client, by selector.
-struct Message(BTreeMap<&'static str, String>);
+struct MessageNames(BTreeMap<&'static str, String>);
 
-impl Message {
+impl MessageNames {
     fn parse(text: &str) -> Result<Self, String> {
         let mut names = BTreeMap::<_, String>::new();
         let mut last = "";
@@ -165,7 +165,7 @@ impl Message {
 
 impl Setup {
     /// One paragraph for each direction with limits, and for each protocol if their limits differ.
-    fn explain(&self, message: &Message) -> String {
+    fn explain(&self, message: &MessageNames) -> String {
         let spec = &self.declaration.limits;
         let receives = spec.receive.size.0 > 0 || !spec.receive_rules.is_empty();
         let sends = spec.send.size.0 > 0 || !spec.send_rules.is_empty() || !receives;
@@ -229,7 +229,7 @@ impl Setup {
     }
 
     /// Whether `--deny` matches the client in any protocol; none without such a rule.
-    fn denial(&self, message: &Message) -> Option<String> {
+    fn denial(&self, message: &MessageNames) -> Option<String> {
         let policy = &self.settings.policy;
         denials(policy)?;
         let mut syntaxes = syntaxes_of(self.flags.protocol).into_iter();
@@ -265,7 +265,7 @@ impl Setup {
     /// The answer for each protocol with its label. Protocols with the same limit share one.
     fn answers(
         &self,
-        message: &Message,
+        message: &MessageNames,
         direction: Direction,
     ) -> Vec<(Explanation<'_>, &'static str)> {
         let answer = |syntax| {
@@ -301,7 +301,7 @@ impl Setup {
 
     fn question<'a>(
         &self,
-        message: &'a Message,
+        message: &'a MessageNames,
         direction: Direction,
         syntax: AddressSyntax,
     ) -> Question<'a> {

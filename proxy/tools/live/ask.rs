@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::facts::Question;
+use super::facts::LiveQuestion;
 #[cfg(not(all(target_os = "linux", not(portable))))]
 use super::no_socket as socket;
 #[cfg(all(target_os = "linux", not(portable)))]
@@ -30,7 +30,7 @@ pub(crate) fn ask_for_snapshot(
     listen: Option<&str>,
 ) -> Result<(String, Option<&'static str>), EarlyExit> {
     let instance = Instance::find(command, listen)?;
-    let json = instance.json(Question::Snapshot)?;
+    let json = instance.json(LiveQuestion::Snapshot)?;
     let warning = snapshot::check(&json).map_err(|why| {
         let listen = &instance.listen;
         EarlyExit::failed(format!(
@@ -54,7 +54,7 @@ pub(crate) fn read_or_ask(
 
 /// Asks a running sizegate for its part of `sizegate verify`, as JSON.
 pub(crate) fn ask_for_checks(listen: Option<&str>) -> Result<String, EarlyExit> {
-    Instance::find("verify", listen)?.json(Question::Checks)
+    Instance::find("verify", listen)?.json(LiveQuestion::Checks)
 }
 
 /// The suggestion of some snapshots, or else of a running sizegate. Returns the file, and the remarks for standard error.
@@ -99,14 +99,14 @@ impl Instance {
 
     pub(crate) fn report(&self, suggestion: Suggestion) -> Result<FullReport, EarlyExit> {
         // An older version sends no marks.
-        serde_json::from_str(&self.json(Question::Report(suggestion))?)
+        serde_json::from_str(&self.json(LiveQuestion::Report(suggestion))?)
             .map(with_marks)
             .map_err(|error| {
                 EarlyExit::failed(format!("{} runs another version: {error}", self.listen))
             })
     }
 
-    pub(crate) fn json(&self, question: Question) -> Result<String, EarlyExit> {
+    pub(crate) fn json(&self, question: LiveQuestion) -> Result<String, EarlyExit> {
         let listen = &self.listen;
         let json = socket::ask_for(listen, question).map_err(|error| {
             let running = socket::find().unwrap_or_default();
@@ -171,7 +171,7 @@ fn ask_for_listeners(first: &str) -> Vec<String> {
         listen: Vec<String>,
     }
 
-    let json = socket::ask_for(first, Question::Listeners).unwrap_or_default();
+    let json = socket::ask_for(first, LiveQuestion::Listeners).unwrap_or_default();
     serde_json::from_str::<Answer>(&json)
         .unwrap_or_default()
         .listen

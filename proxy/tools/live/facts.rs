@@ -28,7 +28,7 @@ pub(crate) struct Facts {
 
 /// What a caller asks a running sizegate for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Question {
+pub(crate) enum LiveQuestion {
     Report(Suggestion),
     Snapshot,
     /// Only the key `listen` of the report.
@@ -39,13 +39,13 @@ pub(crate) enum Question {
 
 impl Facts {
     /// The answer as JSON. It is made on another thread, because that takes several milliseconds.
-    pub(crate) async fn answer(self, question: Question) -> String {
+    pub(crate) async fn answer(self, question: LiveQuestion) -> String {
         let json = spawn_blocking(move || match question {
-            Question::Report(suggestion) => self.full_report(suggestion).json(),
-            Question::Listeners => serde_json::json!({ "listen": self.listen }).to_string(),
-            Question::Snapshot => self.snapshot(),
+            LiveQuestion::Report(suggestion) => self.full_report(suggestion).json(),
+            LiveQuestion::Listeners => serde_json::json!({ "listen": self.listen }).to_string(),
+            LiveQuestion::Snapshot => self.snapshot(),
             // This needs a `Site`, which a program that serves the socket by itself does not have.
-            Question::Checks => "null".to_owned(),
+            LiveQuestion::Checks => "null".to_owned(),
         });
         json.await.expect("the runtime still runs")
     }

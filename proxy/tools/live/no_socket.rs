@@ -4,7 +4,7 @@ use std::future::ready;
 use std::io::{Error, ErrorKind, Result};
 use std::os::unix::net::UnixListener;
 
-use super::facts::{Facts, Question};
+use super::facts::{Facts, LiveQuestion};
 use crate::tools::Site;
 
 /// There is no socket.
@@ -23,7 +23,7 @@ pub fn ask(_: &str) -> Result<String> {
 }
 
 /// There is no answer.
-pub(super) fn ask_for(listen: &str, _: Question) -> Result<String> {
+pub(super) fn ask_for(listen: &str, _: LiveQuestion) -> Result<String> {
     ask(listen)
 }
 

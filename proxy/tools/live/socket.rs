@@ -15,7 +15,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{sleep, timeout};
 use tracing::warn;
 
-use super::facts::{Facts, Question};
+use super::facts::{Facts, LiveQuestion};
 use crate::tools::Site;
 use crate::tools::report::collect::Suggestion;
 
@@ -48,7 +48,7 @@ pub(crate) async fn serve_site(
             .is_ok_and(|peer| may_ask(peer.uid(), user))
         {
             let json = match (request(&mut stream).await, &site) {
-                (Question::Checks, Some(site)) => site.clone().answer(facts.clone()).await,
+                (LiveQuestion::Checks, Some(site)) => site.clone().answer(facts.clone()).await,
                 (question, _) => facts.clone().answer(question).await,
             };
             // A caller that does not read its answer loses it.
@@ -58,13 +58,13 @@ pub(crate) async fn serve_site(
 }
 
 /// What a caller asks for.
-async fn request(stream: &mut tokio::net::UnixStream) -> Question {
+async fn request(stream: &mut tokio::net::UnixStream) -> LiveQuestion {
     match timeout(REQUEST_TIMEOUT, stream.read_u8()).await {
-        Ok(Ok(WITHOUT_SUGGESTION)) => Question::Report(Suggestion::Omitted),
-        Ok(Ok(SNAPSHOT)) => Question::Snapshot,
-        Ok(Ok(LISTENERS)) => Question::Listeners,
-        Ok(Ok(CHECKS)) => Question::Checks,
-        _ => Question::Report(Suggestion::Included),
+        Ok(Ok(WITHOUT_SUGGESTION)) => LiveQuestion::Report(Suggestion::Omitted),
+        Ok(Ok(SNAPSHOT)) => LiveQuestion::Snapshot,
+        Ok(Ok(LISTENERS)) => LiveQuestion::Listeners,
+        Ok(Ok(CHECKS)) => LiveQuestion::Checks,
+        _ => LiveQuestion::Report(Suggestion::Included),
     }
 }
 
@@ -78,21 +78,21 @@ fn address(listen: &str) -> io::Result<SocketAddr> {
 
 /// The facts of the sizegate that listens on this address, as JSON. Empty if it runs as another user.
 pub fn ask(listen: &str) -> io::Result<String> {
-    ask_for(listen, Question::Report(Suggestion::Included))
+    ask_for(listen, LiveQuestion::Report(Suggestion::Included))
 }
 
 /// The answer to a question, as JSON.
-pub(super) fn ask_for(listen: &str, question: Question) -> io::Result<String> {
+pub(super) fn ask_for(listen: &str, question: LiveQuestion) -> io::Result<String> {
     let mut stream = UnixStream::connect_addr(&address(listen)?)?;
     stream.set_read_timeout(Some(TIMEOUT))?;
     // A sizegate of another user or of version 0.1.1 closes without reading the request. Then the request fails,
     // or a reset follows the answer.
     _ = stream.write_all(match question {
-        Question::Report(Suggestion::Included) => &[],
-        Question::Report(Suggestion::Omitted) => &[WITHOUT_SUGGESTION],
-        Question::Snapshot => &[SNAPSHOT],
-        Question::Listeners => &[LISTENERS],
-        Question::Checks => &[CHECKS],
+        LiveQuestion::Report(Suggestion::Included) => &[],
+        LiveQuestion::Report(Suggestion::Omitted) => &[WITHOUT_SUGGESTION],
+        LiveQuestion::Snapshot => &[SNAPSHOT],
+        LiveQuestion::Listeners => &[LISTENERS],
+        LiveQuestion::Checks => &[CHECKS],
     });
     _ = stream.shutdown(Shutdown::Write);
     let mut json = String::new();

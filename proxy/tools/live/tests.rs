@@ -43,7 +43,7 @@ async fn only_a_caller_that_shows_the_suggestion_gets_it() {
         stream.read_to_string(&mut earlier).unwrap();
         let brief = socket::ask_for(
             &name,
-            crate::tools::live::facts::Question::Report(Suggestion::Omitted),
+            crate::tools::live::facts::LiveQuestion::Report(Suggestion::Omitted),
         )
         .unwrap();
         [earlier, socket::ask(&name).unwrap(), brief]

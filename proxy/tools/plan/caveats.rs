@@ -6,7 +6,7 @@ use gate::internal::{applicable_limits, default_limit};
 use gate::policy::{AddressSyntax, Limit};
 use gate::{Direction, VerdictKind};
 
-use super::change::Change;
+use super::change::PlannedChange;
 use crate::services::brokers::{RuleUse, protocol_of};
 use crate::services::traffic::{Note, ProblemKind, SizeClass};
 use crate::tools::report::observed::{Observed, UNDATED};
@@ -17,7 +17,7 @@ use crate::tools::shared::text::{bytes, last_seen};
 use crate::tools::shared::watch_time::Tightening;
 
 /// The notes on a change, for the nodes that have made these observations.
-pub(super) fn of(change: &Change, observed: &[&Observed]) -> Vec<String> {
+pub(super) fn of(change: &PlannedChange, observed: &[&Observed]) -> Vec<String> {
     let mut notes = Vec::from_iter(about_flags(change, observed).map(str::to_owned));
     for observed in observed {
         notes.extend(about_broker(change, observed));
@@ -31,7 +31,9 @@ pub(super) fn of(change: &Change, observed: &[&Observed]) -> Vec<String> {
 }
 
 /// The signs that the file is not the intended one. `--strict` fails on each.
-pub(super) fn warnings(Change { now, then, .. }: &Change) -> impl Iterator<Item = &'static str> {
+pub(super) fn warnings(
+    PlannedChange { now, then, .. }: &PlannedChange,
+) -> impl Iterator<Item = &'static str> {
     let [had_default, has_default] = [now, then].map(|it| it.line.flags.max_message_size.0 > 0);
     let warnings = [
         (
@@ -54,7 +56,7 @@ pub(super) fn warnings(Change { now, then, .. }: &Change) -> impl Iterator<Item 
 
 /// How the file may refuse messages that pass today, also those that were never seen.
 pub(super) fn tightening(
-    Change { now, then, .. }: &Change,
+    PlannedChange { now, then, .. }: &PlannedChange,
     observed: &[&Observed],
 ) -> Option<Tightening> {
     let mut changes = Vec::new();
@@ -82,14 +84,14 @@ pub(super) fn tightening(
 }
 
 /// The doubt about a file that counts sizes or reads names otherwise than the notes do.
-pub(super) fn about_counting(change: &Change) -> Option<&'static str> {
+pub(super) fn about_counting(change: &PlannedChange) -> Option<&'static str> {
     let [now, then] = [&change.now.line, &change.then.line]
         .map(|it| (it.flags.mqtt_size, it.flags.amqp_size, it.flags.mqtt_vhost));
     (now != then).then_some("the file changes --mqtt-size, --amqp-size or --mqtt-vhost, but sizes and names were recorded as they are read today.")
 }
 
 /// A sentence about a message that was only delivered, if the new limits would refuse its publish.
-pub(super) fn about_delivery(change: &Change, class: &SizeClass) -> Option<String> {
+pub(super) fn about_delivery(change: &PlannedChange, class: &SizeClass) -> Option<String> {
     let (note, limit) = (&class.largest, change.then.send_limit(&class.largest));
     (!limit.allows(note.size)).then(|| {
         let (size, topic, seen) = (bytes(note.size), &note.address, last_seen(class.last_seen.elapsed()));
@@ -98,14 +100,17 @@ pub(super) fn about_delivery(change: &Change, class: &SizeClass) -> Option<Strin
 }
 
 /// The new limit for sending the message of a note, if it is too low for that and lower than today.
-pub(super) fn lowered_send_limit(Change { now, then, .. }: &Change, note: &Note) -> Option<Limit> {
+pub(super) fn lowered_send_limit(
+    PlannedChange { now, then, .. }: &PlannedChange,
+    note: &Note,
+) -> Option<Limit> {
     let limit = then.send_limit(note);
     let is_lower = now.is_dry_run() && !then.is_dry_run()
         || now.send_limit(note).allows(limit.size.0.saturating_add(1));
     (is_lower && !limit.allows(note.size)).then_some(limit)
 }
 
-fn about_workers(change: &Change, observed: &Observed) -> Vec<String> {
+fn about_workers(change: &PlannedChange, observed: &Observed) -> Vec<String> {
     let mut named = HashSet::new();
     Vec::from_iter(observed.job_copies.iter().filter_map(|class| {
         let (note, limit) = (&class.largest, lowered_send_limit(change, &class.largest)?);
@@ -117,7 +122,7 @@ fn about_workers(change: &Change, observed: &Observed) -> Vec<String> {
     }))
 }
 
-fn about_broker(change: &Change, observed: &Observed) -> Vec<String> {
+fn about_broker(change: &PlannedChange, observed: &Observed) -> Vec<String> {
     let mut notes = Vec::new();
     let mut named = HashSet::new();
     let rules = RuleUse::new(
@@ -172,7 +177,10 @@ fn about_broker(change: &Change, observed: &Observed) -> Vec<String> {
     notes
 }
 
-fn about_flags(change: &Change, observed: &[&Observed]) -> impl Iterator<Item = &'static str> {
+fn about_flags(
+    change: &PlannedChange,
+    observed: &[&Observed],
+) -> impl Iterator<Item = &'static str> {
     let (now, then) = (&change.now.line, &change.then.line);
     let has_problem = |kind| {
         observed

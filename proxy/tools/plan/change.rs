@@ -23,7 +23,7 @@ pub(super) struct NewFile<'a> {
     pub(super) text: Result<Arc<str>, String>,
 }
 
-pub(super) struct Change {
+pub(super) struct PlannedChange {
     pub(super) now: CompiledLimits,
     pub(super) then: CompiledLimits,
     /// Whether the file is a suggestion that takes the place of the command line's limits.
@@ -39,7 +39,7 @@ pub(super) struct CompiledLimits {
     pub(super) warnings: Vec<Warning>,
 }
 
-impl Change {
+impl PlannedChange {
     /// Fails with the errors of `--check`.
     pub(super) fn new(process: &Process, new: &NewFile<'_>) -> Result<Self, EarlyExit> {
         let NodeLimits { flags, file } = &process.limits;

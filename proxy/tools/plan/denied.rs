@@ -7,7 +7,7 @@ use gate::internal::{denials, denying_rule, split_user};
 use gate::policy::{AddressSyntax, Identity, Policy, Selector};
 use serde::Serialize;
 
-use super::change::Change;
+use super::change::PlannedChange;
 use crate::services::names::ClientKey;
 use crate::services::traffic::{ClientRow, MOST_CLIENTS};
 use crate::tools::report::observed::Observed;
@@ -23,7 +23,10 @@ pub(super) struct DeniedClient<'a> {
 }
 
 /// The clients of one process that the change would deny.
-pub(super) fn clients<'a>(change: &Change, observed: &'a Observed) -> BTreeSet<DeniedClient<'a>> {
+pub(super) fn clients<'a>(
+    change: &PlannedChange,
+    observed: &'a Observed,
+) -> BTreeSet<DeniedClient<'a>> {
     let rows = observed.clients.iter().flat_map(|row| {
         let peers = row.peers.iter().chain([row.sums.peer]);
         peers.map(|peer| Seen::of_row(row, peer))
@@ -58,7 +61,10 @@ pub(super) fn clients<'a>(change: &Change, observed: &'a Observed) -> BTreeSet<D
 }
 
 /// The new rules that would deny an observed client if it had come from their network, which its row cannot rule out.
-pub(super) fn uncertain_rules<'c>(change: &'c Change, observed: &Observed) -> BTreeSet<&'c str> {
+pub(super) fn uncertain_rules<'c>(
+    change: &'c PlannedChange,
+    observed: &Observed,
+) -> BTreeSet<&'c str> {
     let all = denials(change.then.judge.policy()).into_iter();
     let rules = all.flat_map(|it| it.usage());
     let networks = rules.flat_map(|(rule, _)| &rule.selectors);
@@ -78,7 +84,7 @@ pub(super) fn uncertain_rules<'c>(change: &'c Change, observed: &Observed) -> BT
 }
 
 /// The rules that are not enforced today.
-pub(super) fn new_rules(change: &Change) -> BTreeSet<&str> {
+pub(super) fn new_rules(change: &PlannedChange) -> BTreeSet<&str> {
     let [now, then] = [&change.now, &change.then].map(|limits| {
         let all = denials(limits.judge.policy()).into_iter();
         BTreeSet::from_iter(all.flat_map(|it| it.usage()).map(|(rule, _)| &*rule.text))
@@ -90,7 +96,7 @@ pub(super) fn new_rules(change: &Change) -> BTreeSet<&str> {
 }
 
 /// Why further clients may be denied.
-pub(super) fn doubt(change: &Change, observed: &Observed) -> Option<&'static str> {
+pub(super) fn doubt(change: &PlannedChange, observed: &Observed) -> Option<&'static str> {
     let doubt = match observed.clients.len() {
         MOST_CLIENTS.. => {
             "The table of clients is full, so --deny may match clients that are not listed."
@@ -132,7 +138,7 @@ impl<'a> Seen<'a> {
     }
 
     /// The rule that would deny it, unless it is denied today.
-    fn new_denial<'c>(&self, change: &'c Change) -> Option<&'c str> {
+    fn new_denial<'c>(&self, change: &'c PlannedChange) -> Option<&'c str> {
         let who = Identity {
             peer: Some(self.peer),
             vhost: self.vhost,

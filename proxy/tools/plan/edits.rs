@@ -6,13 +6,13 @@ use gate::Direction;
 use gate::internal::RuleName;
 use serde::Serialize;
 
-use super::change::{Change, CompiledLimits};
+use super::change::{CompiledLimits, PlannedChange};
 use crate::settings::config::report::is_exemption;
 use crate::tools::shared::draft::{selectors_text, size_text};
 
 /// One flag that is added, removed or given another value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub(super) struct Edit {
+pub(super) struct FlagEdit {
     /// Flags for everybody come first, so that no long list of rules hides them.
     #[serde(skip)]
     is_rule: bool,
@@ -22,7 +22,7 @@ pub(super) struct Edit {
     then: Option<String>,
 }
 
-impl Edit {
+impl FlagEdit {
     /// The order decides between rules of equal precedence.
     pub(super) fn of_order() -> Self {
         Self {
@@ -52,7 +52,7 @@ impl Edit {
     }
 }
 
-pub(super) fn edits(change: &Change) -> Vec<Edit> {
+pub(super) fn edits(change: &PlannedChange) -> Vec<FlagEdit> {
     let [now, then] = [&change.now, &change.then].map(values);
     let flags = BTreeSet::from_iter(now.keys().chain(then.keys()));
     let changed = flags
@@ -61,7 +61,7 @@ pub(super) fn edits(change: &Change) -> Vec<Edit> {
     Vec::from_iter(changed.map(|flag| {
         let [now, then] = [&now, &then]
             .map(|all| Some(Vec::from_iter(all.get(flag)?.iter().cloned()).join(", ")));
-        Edit {
+        FlagEdit {
             is_rule: flag.contains(' '),
             flag: flag.clone(),
             now,

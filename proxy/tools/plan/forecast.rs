@@ -15,9 +15,9 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 use super::caveats;
-use super::change::{Change, NewFile};
+use super::change::{NewFile, PlannedChange};
 use super::denied::{self, DeniedClient};
-use super::edits::{Edit, edits};
+use super::edits::{FlagEdit, edits};
 use super::hidden::{Doubts, HiddenMessages, Reach, compare};
 use super::outranked::{self, Outranking};
 use crate::services::traffic::{Note, Peaks, Sighting, SizeClass, smallest_similar};
@@ -32,16 +32,16 @@ use crate::tools::snapshot::Process;
 /// The result. The fields are the keys of `--json`, and each list of rows has the largest first.
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Forecast<'a> {
-    pub(super) changes: BTreeSet<Edit>,
-    pub(super) verdict: Verdict,
+    pub(super) changes: BTreeSet<FlagEdit>,
+    pub(super) verdict: Outlook,
     pub(super) nodes: usize,
     /// The time that the node with the longest observation has watched.
     pub(super) watched_seconds: u64,
     pub(super) has_traffic: bool,
     pub(super) newly_denied: BTreeSet<DeniedClient<'a>>,
-    pub(super) newly_refused: Vec<Row<'a>>,
-    pub(super) near_limit: Vec<Row<'a>>,
-    pub(super) newly_permitted: Vec<Row<'a>>,
+    pub(super) newly_refused: Vec<ForecastRow<'a>>,
+    pub(super) near_limit: Vec<ForecastRow<'a>>,
+    pub(super) newly_permitted: Vec<ForecastRow<'a>>,
     pub(super) unmatched_rules: BTreeSet<String>,
     /// Each with a rule that outranks it.
     pub(super) outranked_rules: BTreeMap<String, String>,
@@ -70,7 +70,7 @@ pub(super) struct Forecast<'a> {
 /// What happens to the observed messages that pass today.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Verdict {
+pub(super) enum Outlook {
     Pass,
     Refused,
     #[default]
@@ -79,13 +79,13 @@ pub(super) enum Verdict {
 
 /// The processes that have the same limits today.
 struct NodeGroup<'a> {
-    change: Change,
+    change: PlannedChange,
     observed: Vec<&'a Observed>,
 }
 
 /// The largest message of one sender or receiver, for one address and one rule.
 #[derive(Debug, Serialize)]
-pub(super) struct Row<'a> {
+pub(super) struct ForecastRow<'a> {
     pub(super) largest: u64,
     /// The time since a message of about that size was last seen.
     pub(super) age_seconds: u64,
@@ -116,7 +116,7 @@ impl<'a> Forecast<'a> {
 
         let groups = by_limits.into_iter().map(|(first, observed)| {
             Ok(NodeGroup {
-                change: Change::new(first, file)?,
+                change: PlannedChange::new(first, file)?,
                 observed,
             })
         });
@@ -158,9 +158,9 @@ impl<'a> Forecast<'a> {
 
         forecast.has_traffic = !matched.is_empty();
         if !forecast.newly_refused.is_empty() || !forecast.newly_denied.is_empty() {
-            forecast.verdict = Verdict::Refused;
+            forecast.verdict = Outlook::Refused;
         } else if forecast.has_traffic && forecast.doubts.is_empty() {
-            forecast.verdict = Verdict::Pass;
+            forecast.verdict = Outlook::Pass;
         }
         Ok(forecast)
     }
@@ -225,7 +225,7 @@ impl<'a> Forecast<'a> {
             for direction in Direction::ALL {
                 let comparison = compare(&change.now, &change.then, direction);
                 self.changes
-                    .extend(comparison.is_reordered().then(Edit::of_order));
+                    .extend(comparison.is_reordered().then(FlagEdit::of_order));
                 let notes = observed
                     .iter()
                     .flat_map(|process| listed(process))
@@ -351,7 +351,7 @@ impl<'a> Forecast<'a> {
         note: &'a Note,
         last_seen: Instant,
         observed: &Observed,
-        change: &Change,
+        change: &PlannedChange,
     ) -> Arc<str> {
         let size = note.counted_size();
         let then = change.then.judge.limit(note);
@@ -362,7 +362,7 @@ impl<'a> Forecast<'a> {
         }
 
         let now = (!change.now.is_dry_run()).then(|| change.now.judge.limit(note));
-        let row = || Row::new(note, last_seen, now.as_ref(), &then);
+        let row = || ForecastRow::new(note, last_seen, now.as_ref(), &then);
         match (
             now.as_ref().is_none_or(|limit| limit.allows(size)),
             then.allows(size),
@@ -380,7 +380,7 @@ impl<'a> Forecast<'a> {
     }
 }
 
-impl<'a> Row<'a> {
+impl<'a> ForecastRow<'a> {
     fn new(note: &'a Note, last_seen: Instant, now: Option<&Limit>, then: &Limit) -> Self {
         Self {
             largest: note.size,

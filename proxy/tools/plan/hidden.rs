@@ -15,7 +15,7 @@ use gate::internal::{
 use gate::policy::{AddressPattern, AddressSyntax, Identity, Limit, Rule, Selector};
 use gate::{Direction, VerdictKind};
 
-use super::change::{Change, CompiledLimits};
+use super::change::{CompiledLimits, PlannedChange};
 use crate::services::traffic::sizes::shape::{is_unsafe, shape};
 use crate::services::traffic::{MAX_UNSAMPLED, MOST_CLIENTS, Note, Peak, SizeClass, is_sampled};
 use crate::tools::report::observed::Observed;
@@ -24,7 +24,7 @@ use crate::tools::report::observed::Observed;
 pub(super) struct HiddenMessages<'a> {
     observed: &'a Observed,
     direction: Direction,
-    change: &'a Change,
+    change: &'a PlannedChange,
     /// Whether each small message has been a sample, as on a young and quiet site.
     has_all_samples: bool,
 }
@@ -51,7 +51,11 @@ pub(super) fn compare<'a>(
 }
 
 impl<'a> HiddenMessages<'a> {
-    pub(super) fn new(observed: &'a Observed, direction: Direction, change: &'a Change) -> Self {
+    pub(super) fn new(
+        observed: &'a Observed,
+        direction: Direction,
+        change: &'a PlannedChange,
+    ) -> Self {
         let (day, most) = (observed.all.of(direction).day, *MAX_UNSAMPLED.of(direction));
         let small = observed
             .classes_of(direction)
@@ -75,7 +79,7 @@ impl<'a> HiddenMessages<'a> {
         is_open: impl Fn(&Limit) -> bool,
         doubts: &mut Doubts,
     ) {
-        let Change { now, then, .. } = self.change;
+        let PlannedChange { now, then, .. } = self.change;
         // A message that has passed only because of a dry run has had no limit.
         let had_no_limit = |class: &&SizeClass| {
             class.largest.verdict != VerdictKind::Allowed

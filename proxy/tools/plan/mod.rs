@@ -25,7 +25,7 @@ pub(super) mod tests;
 use std::path::Path;
 
 use self::change::NewFile;
-use self::forecast::{Forecast, Verdict};
+use self::forecast::{Forecast, Outlook};
 use super::live::ask::read_or_ask;
 use crate::settings::cli::subcommands::{PlanArgs, refuse_address_beside_snapshots};
 use crate::settings::cli::{EarlyExit, FAILED};
@@ -57,14 +57,14 @@ pub(crate) fn plan(args: &PlanArgs) -> Result<EarlyExit, EarlyExit> {
         false => output::text(&forecast),
     };
 
-    let is_risky = forecast.verdict == Verdict::Unknown || !forecast.warnings.is_empty();
+    let is_risky = forecast.verdict == Outlook::Unknown || !forecast.warnings.is_empty();
     Ok(
-        if !forecast.has_traffic && forecast.verdict != Verdict::Refused {
+        if !forecast.has_traffic && forecast.verdict != Outlook::Refused {
             EarlyExit {
                 code: FAILED,
                 ..EarlyExit::done(text)
             }
-        } else if forecast.verdict == Verdict::Refused || args.strict && is_risky {
+        } else if forecast.verdict == Outlook::Refused || args.strict && is_risky {
             EarlyExit::finding(text)
         } else {
             EarlyExit::done(text)

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use unicode_width::UnicodeWidthStr;
 
-use super::forecast::{Forecast, Row, Verdict};
+use super::forecast::{Forecast, ForecastRow, Outlook};
 use crate::settings::cli::counted;
 use crate::tools::report::marks::NO_USER;
 use crate::tools::shared::draft::size_text;
@@ -140,10 +140,10 @@ fn verdict(forecast: &Forecast<'_>) -> Vec<String> {
         )
     };
     let mut lines = match forecast.verdict {
-        Verdict::Pass => {
+        Outlook::Pass => {
             vec!["Each observed message that passes today would still pass.".to_owned()]
         }
-        Verdict::Refused => {
+        Outlook::Refused => {
             let mut lines = doubts("Unsure");
             if !forecast.newly_denied.is_empty() {
                 lines.push("Some clients that may log in today would be denied.".to_owned());
@@ -153,8 +153,8 @@ fn verdict(forecast: &Forecast<'_>) -> Vec<String> {
             }
             lines
         }
-        Verdict::Unknown if forecast.has_traffic => doubts("Cannot tell"),
-        Verdict::Unknown => vec![NO_TRAFFIC.to_owned()],
+        Outlook::Unknown if forecast.has_traffic => doubts("Cannot tell"),
+        Outlook::Unknown => vec![NO_TRAFFIC.to_owned()],
     };
     lines.extend(forecast.warnings.iter().copied().map(String::from));
     lines.extend(forecast.missing_state.clone());
@@ -163,7 +163,7 @@ fn verdict(forecast: &Forecast<'_>) -> Vec<String> {
 }
 
 /// A table of messages. Many under one rule are a few examples and a count.
-fn rows(forecast: &Forecast<'_>, title: &str, rows: &[Row<'_>]) -> Vec<String> {
+fn rows(forecast: &Forecast<'_>, title: &str, rows: &[ForecastRow<'_>]) -> Vec<String> {
     let mut by_rule = BTreeMap::<_, Vec<_>>::new();
     for (position, row) in rows.iter().enumerate() {
         by_rule.entry(&row.rule).or_default().push((position, row));

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use gate::Direction;
 use gate::internal::{Comparison, HiddenNames, PartlyKnown, RuleReach, default_limit, split_user};
 
-use super::change::Change;
+use super::change::PlannedChange;
 use super::hidden::noted;
 use crate::services::traffic::Note;
 
@@ -16,7 +16,7 @@ pub(super) type Outranking = BTreeMap<String, BTreeMap<String, BTreeSet<String>>
 
 /// Adds what the notes of one direction show.
 pub(super) fn find<'a>(
-    Change { now, then, .. }: &Change,
+    PlannedChange { now, then, .. }: &PlannedChange,
     comparison: &Comparison<'_>,
     direction: Direction,
     notes: impl Iterator<Item = &'a Note>,

@@ -208,7 +208,7 @@ fn a_message_from_before_a_lowered_default_hides_no_later_one() {
     node.reload("--max-message-size 500Ki");
     let refused = || {
         with_forecast(&node, "--max-message-size 300Ki", |it| {
-            assert_ne!(it.verdict, Verdict::Pass);
+            assert_ne!(it.verdict, Outlook::Pass);
             Vec::from_iter(it.newly_refused.iter().map(|row| row.largest))
         })
     };

@@ -16,7 +16,7 @@ use super::marks::{Enforcement, with_marks};
 use super::observed::{Observed, Oversized};
 use super::rows::Rows;
 use super::search::Search;
-use super::timeline::{Rate, slots};
+use super::timeline::{TrafficRate, slots};
 use super::{
     ClientName, Count, DirectionReport, FullReport, LiveReport, MessageReport, OtherLimit,
     OtherRefusal, OtherRefusals, OversizedReport, RemoteGuestReport,
@@ -129,7 +129,7 @@ pub(crate) fn full_report(
         unlisted_oversized: unlisted_oversized(&observed),
         oversized,
         now: observed.timeline.as_ref().map(|timeline| {
-            ByDirection::new(|direction| Rate::of(*timeline.recent.of(direction), timeline))
+            ByDirection::new(|direction| TrafficRate::of(*timeline.recent.of(direction), timeline))
         }),
         timeline: observed
             .timeline

@@ -32,7 +32,7 @@ pub(crate) enum Enforcement {
 /// How the largest message of a user or a client compares with its limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Standing {
+pub(crate) enum Closeness {
     Near,
     Over,
 }
@@ -125,14 +125,14 @@ pub(crate) fn percent(size: u64, limit: u64) -> Option<u64> {
     (size > 0).then(|| u64::try_from(percent).unwrap_or(u64::MAX).max(least))
 }
 
-fn standing(way: &GroupDirection) -> Option<Standing> {
+fn standing(way: &GroupDirection) -> Option<Closeness> {
     let is_old = way
         .largest_age_seconds
         .is_some_and(|it| it > MARKED.as_secs());
     match way.traffic.limit {
         _ if is_old || refused_earlier(way).day => None,
-        limit if (1..way.largest).contains(&limit) => Some(Standing::Over),
-        limit => is_near(way.largest, limit).then_some(Standing::Near),
+        limit if (1..way.largest).contains(&limit) => Some(Closeness::Over),
+        limit => is_near(way.largest, limit).then_some(Closeness::Near),
     }
 }
 

@@ -29,9 +29,9 @@ use gate::Direction;
 use serde::{Deserialize, Serialize};
 
 use self::attention::Attention;
-use self::marks::{Enforcement, Standing};
+use self::marks::{Closeness, Enforcement};
 use self::search::{FoundBy, Search};
-use self::timeline::{Rate, SlotReport};
+use self::timeline::{SlotReport, TrafficRate};
 use super::shared::text::json_text;
 use crate::services::traffic::{
     ByDirection, Latest, Load, Outdated, ProblemReport, RuleSizes, Tally,
@@ -250,7 +250,7 @@ pub(crate) struct FullReport {
     pub(crate) search: Search,
     /// The rates of all clients together.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) now: Option<ByDirection<Rate>>,
+    pub(crate) now: Option<ByDirection<TrafficRate>>,
     /// When sizegate started, in seconds since 1970. None for snapshots, and up to 0.1.10.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) started_at: Option<u64>,
@@ -419,9 +419,9 @@ pub(crate) struct GroupDirection {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) limit_percent: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) standing: Option<Standing>,
+    pub(crate) standing: Option<Closeness>,
     #[serde(flatten)]
-    pub(crate) now: Option<Rate>,
+    pub(crate) now: Option<TrafficRate>,
     /// See [`FullReport::denied`].
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) denied: Option<Latest<Load>>,

@@ -58,7 +58,7 @@ impl Recency {
 /// Marks the problems and the refusals that have ended, or whose rule is no longer in force.
 pub(super) fn mark_outdated(full: &mut FullReport) {
     let texts = Vec::from_iter(full.rules.iter().map(|it| without_signatures(&it.rule)));
-    let in_force = RulesInForce::new(full, &texts);
+    let in_force = CurrentRules::new(full, &texts);
     let if_ended = |recency| (recency == Recency::Ended).then_some(Outdated::Ended);
 
     let of_problems = Vec::from_iter(full.problems.iter().map(|problem| {
@@ -86,7 +86,7 @@ pub(super) fn mark_outdated(full: &mut FullReport) {
     }
 }
 
-struct RulesInForce<'a> {
+struct CurrentRules<'a> {
     texts: HashSet<&'a str>,
     /// The flags and selectors, without their limits.
     names: HashSet<RuleName<'a>>,
@@ -94,7 +94,7 @@ struct RulesInForce<'a> {
     is_known: bool,
 }
 
-impl<'a> RulesInForce<'a> {
+impl<'a> CurrentRules<'a> {
     fn new(full: &FullReport, texts: &'a [String]) -> Self {
         let digests = HashSet::<&str>::from_iter(full.sources.iter().map(|it| &*it.digest));
         // A denial has no limit, so an equals sign belongs to its selector.

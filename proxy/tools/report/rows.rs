@@ -12,7 +12,7 @@ use gate::{Direction, VerdictKind};
 
 use super::collect::{Reporter, count, name};
 use super::marks::{NO_USER, are_several};
-use super::timeline::Rate;
+use super::timeline::TrafficRate;
 use super::{ClientDirection, ClientName, ClientReport, Count, GroupDirection, GroupReport};
 use crate::services::traffic::{
     Busiest, ClientRow, Figures, Latest, Load, LoginFigures, MAX_USERS, MOST_CLIENTS, Note, Peaks,
@@ -239,7 +239,8 @@ impl Rows<'_> {
             largest_was_over: largest.is_some_and(|seen| seen.note.verdict != VerdictKind::Allowed),
             limit_percent: None,
             standing: None,
-            now: timeline.map(|timeline| Rate::of(*usage.recent.loads.of(direction), timeline)),
+            now: timeline
+                .map(|timeline| TrafficRate::of(*usage.recent.loads.of(direction), timeline)),
             denied: timeline.map(|_| *usage.recent.denied.of(direction)),
             peak_messages_per_second: usage.busiest.map(|busiest| *busiest.of(direction)),
             over_other_limits: None,

@@ -13,12 +13,12 @@ use crate::services::traffic::{Latest, Load, Loads, MOST_CLIENTS, Party, Slot, T
 
 /// The forwarded messages, as an average of about the last ten seconds.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) struct Rate {
+pub(crate) struct TrafficRate {
     pub(crate) bytes_per_second: f64,
     pub(crate) messages_per_second: f64,
 }
 
-impl Rate {
+impl TrafficRate {
     pub(super) fn of(recent: Load, timeline: &TimelineCopy) -> Self {
         // Right after the start, one message would look like a flood.
         let seconds = timeline.recent_time.as_secs_f64().max(1.0);

@@ -18,7 +18,7 @@ use super::{parse, store};
 use crate::services::Services;
 use crate::services::names::without_signatures;
 use crate::services::traffic::sizes::replay::Reassignment;
-use crate::services::traffic::{DatedSize, EarlierStarts, EarlierTables, Route, SizeClass};
+use crate::services::traffic::{ClientRoute, DatedSize, EarlierStarts, EarlierTables, SizeClass};
 use crate::settings::config::limits_file::{line_of, settings_of};
 use crate::tools::report::observed::Observed;
 use crate::tools::shared::state_caveats::is_lasting;
@@ -175,7 +175,7 @@ fn load_with_upstreams(loader: &Loader<'_>, mut snapshot: Snapshot) -> Observed 
 }
 
 fn restore_upstreams(class: &mut SizeClass, stored: &format::Upstreams) {
-    class.routes = Vec::from_iter(stored.routes.iter().map(|route| Route {
+    class.routes = Vec::from_iter(stored.routes.iter().map(|route| ClientRoute {
         upstream: text(&route.upstream).into(),
         is_unlimited: route.unlimited,
     }));

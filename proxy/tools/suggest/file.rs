@@ -9,7 +9,7 @@ use gate::internal::{KeeperRule, provenance};
 use gate::policy::{Direction, Mode, Policy};
 
 use super::outliers::is_large;
-use super::proposals::{Change, Exception, Proposal, proposals};
+use super::proposals::{Exception, Proposal, ProposedChange, proposals};
 use super::revision::{Revision, Target};
 use super::summary::{summary, tightening};
 use crate::services::traffic::sizes::replay::Judge;
@@ -99,7 +99,7 @@ pub(crate) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested 
         warnings,
     };
     let proposals = proposals(&revision);
-    let is_rule = |proposal: &&Proposal<'_>| !matches!(proposal.change, Change::Impossible);
+    let is_rule = |proposal: &&Proposal<'_>| !matches!(proposal.change, ProposedChange::Impossible);
     let summary = summary(
         &revision,
         watched.clients,
@@ -320,7 +320,7 @@ impl Writer<'_> {
         );
 
         match change {
-            Change::Resize(target) => {
+            ProposedChange::Resize(target) => {
                 let limit = send_limit(*target);
                 let new = added.iter_mut().find(|(key, _)| key == target).map(|(_, line)| line);
                 if let Some(line) = limit.and_then(|limit| self.command_line.line(limit)) {
@@ -331,7 +331,7 @@ impl Writer<'_> {
                     line.comment(format!("# {}  {remark} Use this instead of the line below.", line.with_size(*size)));
                 }
             }
-            Change::Exception(Exception { selectors, keepers }) => {
+            ProposedChange::Exception(Exception { selectors, keepers }) => {
                 for keeper in keepers.iter().flatten() {
                     let size = self.keeper_size(keeper);
                     let line = Line::new(&keeper.selectors, size).with_size(size);
@@ -345,11 +345,11 @@ impl Writer<'_> {
                 };
                 self.end.push(format!("# {line}  {remark}{caution}"));
             }
-            Change::Impossible if is_job_copy => self.warnings.push(format!(
+            ProposedChange::Impossible if is_job_copy => self.warnings.push(format!(
                 "{REMARK} WARNING: no rule can name a consumer that may need {} bytes to copy a failed job. Use client: or peer:.",
                 message.size
             )),
-            Change::Impossible => self.warnings.push(format!(
+            ProposedChange::Impossible => self.warnings.push(format!(
                 "{REMARK} WARNING: no rule can name the sender of {} bytes to {:?}. Use client: or peer:.",
                 message.size, message.address
             )),

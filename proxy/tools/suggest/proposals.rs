@@ -15,13 +15,13 @@ use crate::services::traffic::{MIN_SUGGESTED, SizeClass, with_room, with_room_be
 
 /// A change that would permit a message.
 pub(super) struct Proposal<'a> {
-    pub(super) change: Change,
+    pub(super) change: ProposedChange,
     pub(super) size: u64,
     /// The largest refused messages that it would permit.
     pub(super) class: &'a SizeClass,
 }
 
-pub(super) enum Change {
+pub(super) enum ProposedChange {
     /// Another size for a rule of the revised file.
     Resize(Target),
     /// A further rule at the end of the file.
@@ -40,7 +40,7 @@ pub(super) struct Exception {
 
 /// A rule of the trial with all exceptions.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Key {
+enum TrialKey {
     Revised(Target),
     /// The exception at this index.
     Exception(usize),
@@ -55,11 +55,11 @@ pub(super) fn proposals<'a>(revision: &Revision<'a>) -> Vec<Proposal<'a>> {
     let keepers = exceptions.iter().flat_map(|it| it.keepers.iter().flatten());
     let rules = (revision
         .rules()
-        .map(|(target, rule)| (Key::Revised(target), rule)))
-    .chain(keepers.map(|keeper| (Key::Keeper, &keeper.selectors[..])))
+        .map(|(target, rule)| (TrialKey::Revised(target), rule)))
+    .chain(keepers.map(|keeper| (TrialKey::Keeper, &keeper.selectors[..])))
     .chain(
         (0..)
-            .map(Key::Exception)
+            .map(TrialKey::Exception)
             .zip(exceptions.iter().map(|it| &it.selectors[..])),
     );
     let trial = Trial::new(rules, &revision.configured.groups, revision.policy);
@@ -68,25 +68,28 @@ pub(super) fn proposals<'a>(revision: &Revision<'a>) -> Vec<Proposal<'a>> {
     let mut changes = BTreeMap::new();
     for &(observation, target) in &refused {
         let key = match trial.deciding(observation.class).first() {
-            Some(&Some(key @ Key::Exception(_))) if may_get_exception(revision, target) => key,
+            Some(&Some(key @ TrialKey::Exception(_))) if may_get_exception(revision, target) => key,
             // The exception does not come first, or there is none.
-            _ => Key::Revised(target),
+            _ => TrialKey::Revised(target),
         };
         if changes.len() < MAX_PROPOSALS {
             changes.entry(key).or_insert(observation.class);
         }
     }
 
-    let proposal = |(key, class): (Key, &'a SizeClass)| {
+    let proposal = |(key, class): (TrialKey, &'a SizeClass)| {
         let message = &class.largest;
         let (change, size) = match key {
-            Key::Revised(Target::Default) | Key::Keeper => (Change::Impossible, 0),
-            // The operator has chosen a small limit, so it stays small.
-            Key::Revised(target) if revision.size(target) < MIN_SUGGESTED => {
-                (Change::Resize(target), with_room_below_floor(message.size))
+            TrialKey::Revised(Target::Default) | TrialKey::Keeper => {
+                (ProposedChange::Impossible, 0)
             }
-            Key::Revised(target) => (Change::Resize(target), with_room(message.size)),
-            Key::Exception(at) => {
+            // The operator has chosen a small limit, so it stays small.
+            TrialKey::Revised(target) if revision.size(target) < MIN_SUGGESTED => (
+                ProposedChange::Resize(target),
+                with_room_below_floor(message.size),
+            ),
+            TrialKey::Revised(target) => (ProposedChange::Resize(target), with_room(message.size)),
+            TrialKey::Exception(at) => {
                 let exception = exceptions.get(at)?.clone();
                 // It must not refuse larger messages that it takes from other rules.
                 let is_taken = |observation: &&Observation<'_>| {
@@ -98,7 +101,7 @@ pub(super) fn proposals<'a>(revision: &Revision<'a>) -> Vec<Proposal<'a>> {
                     .find(is_taken)
                     .map_or(0, Observation::size);
                 (
-                    Change::Exception(exception),
+                    ProposedChange::Exception(exception),
                     with_room(message.size.max(taken)),
                 )
             }

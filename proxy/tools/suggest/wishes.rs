@@ -40,7 +40,7 @@ pub(super) enum LimitChange {
 
 /// What peers have in common.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Peers<'a> {
+struct CommonPeers<'a> {
     rule: Option<RuleId>,
     pattern: &'a str,
     /// Without a pattern, only the same user or its siblings, such as `cam1` and `cam2`, send comparable messages.
@@ -52,7 +52,7 @@ struct Peers<'a> {
 pub(super) fn wishes(evidence: &[(usize, &Observation<'_>)], all: &[SizeClass]) -> Vec<Wish> {
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     for &(index, observation) in evidence {
-        let members = groups.entry(Peers::of(observation)).or_default();
+        let members = groups.entry(CommonPeers::of(observation)).or_default();
         members.push((index, observation.class));
     }
 
@@ -85,7 +85,7 @@ pub(super) fn wishes(evidence: &[(usize, &Observation<'_>)], all: &[SizeClass]) 
     wishes
 }
 
-impl<'a> Peers<'a> {
+impl<'a> CommonPeers<'a> {
     fn of(observation: &'a Observation<'_>) -> Self {
         let user = selectors::user(observation.class).filter(|_| observation.pattern.is_empty());
         Self {

@@ -23,7 +23,7 @@ use self::screen::Screen;
 use crate::settings::cli::EarlyExit;
 use crate::settings::cli::subcommands::{TopArgs, parse, refuse_address_beside_snapshots};
 use crate::tools::live::ask::Instance;
-use crate::tools::live::facts::Question;
+use crate::tools::live::facts::LiveQuestion;
 use crate::tools::report::FullReport;
 use crate::tools::report::collect::Suggestion;
 use crate::tools::snapshot::Snapshots;
@@ -60,7 +60,7 @@ pub(crate) fn show(args: &TopArgs) -> Result<(), EarlyExit> {
     let instance = Instance::find("top", args.listen.as_deref())?;
     if args.json {
         return Err(EarlyExit::done(
-            instance.json(Question::Report(Suggestion::Included))?,
+            instance.json(LiveQuestion::Report(Suggestion::Included))?,
         ));
     }
     present(args, instance.report(Suggestion::Omitted)?, Some(instance))

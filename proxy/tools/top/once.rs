@@ -8,13 +8,15 @@ use super::columns::{
 };
 use super::filter::Filter;
 use super::query::{Query, Sort};
-use super::tables::{Listing, Output, Row, Scope, headline, limits, problems, timeline, traffic};
+use super::tables::{
+    Listing, Output, Row, TableScope, headline, limits, problems, timeline, traffic,
+};
 use crate::tools::report::FullReport;
 use crate::tools::report::marks::WITHHELD;
 use crate::tools::shared::text::{Heading, TitledTable, age, printable};
 
 pub(crate) fn everything(full: &FullReport, filter: &str) -> Vec<String> {
-    let scope = &Scope {
+    let scope = &TableScope {
         full,
         query: &Query::new(filter, Sort::Bytes),
         filter: Filter::new(full, filter),
@@ -82,7 +84,7 @@ pub(crate) fn everything(full: &FullReport, filter: &str) -> Vec<String> {
 /// The first addresses by an estimate. Scripts read the table of all addresses, so that one keeps its order by size.
 ///
 /// None without estimates, or if the table of all addresses is just as short.
-fn busiest_addresses(scope: &Scope<'_>, sort: Sort) -> Option<Vec<String>> {
+fn busiest_addresses(scope: &TableScope<'_>, sort: Sort) -> Option<Vec<String>> {
     let mut listing = traffic::addresses(scope, sort);
     if !listing.has(ESTIMATED_MESSAGES) || listing.rows.len() <= PRINTED_BUSIEST {
         return None;

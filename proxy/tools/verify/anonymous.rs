@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::exposure::serving;
 use super::guest::{is_held_by_mosquitto, is_held_by_rabbitmq};
 use super::sockets::{Inode, LocatedBroker, OpenPort, locate};
-use super::{Check, Topic};
+use super::{Check, CheckTopic};
 use crate::services::brokers::BrokerStates;
 
 /// What the running sizegate has recorded. Each upstream is `HOST:PORT`.
@@ -63,16 +63,16 @@ impl AnonymousLogins {
                 format!("{name} has accepted a remote MQTT client without a user name from {peer}");
 
             if !ports.is_empty() && sockets.clone().all(is_held_by_mosquitto) {
-                Topic::Logins.ok(format!("{text}, which has no special rights in mosquitto"))
+                CheckTopic::Logins.ok(format!("{text}, which has no special rights in mosquitto"))
             } else if ports.iter().any(is_beside_rabbitmq) || sockets.any(is_held_by_rabbitmq) {
-                Topic::Logins.fail(
+                CheckTopic::Logins.fail(
                     format!("{text}, which RabbitMQ sees as local and by default logs in as guest"),
                     REMEDY,
                 )
             } else {
                 let text =
                     format!("{text}; if that broker is RabbitMQ, the client has become guest");
-                Topic::Logins.unknown(text).advise(REMEDY)
+                CheckTopic::Logins.unknown(text).advise(REMEDY)
             }
         };
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 use super::sockets::{LocatedBroker, OpenPort};
-use super::{Check, Topic};
+use super::{Check, CheckTopic};
 
 /// The checks of these brokers. `listening` lacks sizegate's own sockets.
 pub(super) fn checks(
@@ -37,18 +37,18 @@ pub(super) fn checks(
         let forwarded = Vec::from_iter(public().filter(|socket| socket.is_among(published)));
 
         checks.push(match open.first() {
-            None if !forwarded.is_empty() => Topic::UpstreamPort.fail(
+            None if !forwarded.is_empty() => CheckTopic::UpstreamPort.fail(
                 format!("Docker publishes the broker at {name} on {}, so clients can go around sizegate", joined(&forwarded)),
                 "Publish that port only on loopback, as in -p 127.0.0.1:1884:1883.",
             ),
-            Some(first) => Topic::UpstreamPort.fail(
+            Some(first) => CheckTopic::UpstreamPort.fail(
                 format!("the broker at {name} listens on {}, so clients can go around sizegate", joined(&open)),
                 format!("Bind that listener to 127.0.0.1:{} only, and use this address as --upstream.", first.address.port()),
             ),
-            None if own.is_empty() => Topic::UpstreamPort
+            None if own.is_empty() => CheckTopic::UpstreamPort
                 .unknown(format!("the ports of {name} cannot be seen: it is stopped, on another host, or in another container's network"))
                 .advise("Check there that only sizegate can reach the broker."),
-            None => Topic::UpstreamPort.ok(format!("{name} is only local")),
+            None => CheckTopic::UpstreamPort.ok(format!("{name} is only local")),
         });
         upstreams.extend(own);
     }
@@ -71,7 +71,8 @@ pub(super) fn checks(
 
     if others.is_empty() && !upstreams.is_empty() {
         checks.push(
-            Topic::OtherPorts.ok("the broker's Unix account has no other TCP port beyond loopback"),
+            CheckTopic::OtherPorts
+                .ok("the broker's Unix account has no other TCP port beyond loopback"),
         );
     }
     checks.extend(
@@ -118,11 +119,11 @@ fn other_port(
     }
     match remedy {
         _ if allowed.contains(&port) => {
-            Topic::OtherPorts.note(format!("{text}, which --allow-port accepts"))
+            CheckTopic::OtherPorts.note(format!("{text}, which --allow-port accepts"))
         }
-        None => Topic::OtherPorts.note(format!("{text}, which carries no client's messages")),
+        None => CheckTopic::OtherPorts.note(format!("{text}, which carries no client's messages")),
         // A broker that runs as root shares its account with many other programs.
-        Some(remedy) => Topic::OtherPorts.fail(
+        Some(remedy) => CheckTopic::OtherPorts.fail(
             sockets.first().map_or(text.clone(), |socket| format!("{text}; {}", holder_of(socket))),
             format!("{remedy} While the port stays open, you must also add --allow-port {port} to clear this failure."),
         ),

@@ -8,7 +8,7 @@ use certs::internal::{broker_fault, listener_fault};
 use gate::internal::provenance;
 use gate::policy::Policy;
 
-use super::{Check, Topic};
+use super::{Check, CheckTopic};
 use crate::settings::cli::Invocation;
 use crate::settings::config::{Expiry, TlsFiles, limits_file};
 
@@ -21,11 +21,11 @@ pub(super) fn check_limits(line: Option<&Invocation>, policy: &Policy) -> Option
         return None;
     }
     Some(match limits_file::first_problem(line, &text) {
-        Some(fault) => Topic::Limits.fail(
+        Some(fault) => CheckTopic::Limits.fail(
             format!("the limits file is faulty and was not reloaded: {fault}"),
             CORRECT,
         ),
-        None => Topic::Limits.fail(
+        None => CheckTopic::Limits.fail(
             format!(
                 "the limits file {} has changed, and is not reloaded yet",
                 path.display()
@@ -40,7 +40,11 @@ pub(super) fn check_tls(files: &TlsFiles, now: SystemTime) -> Vec<Check> {
     let clients = files.clients.iter().filter_map(|it| listener_fault(it));
     let faults = clients.chain(files.upstream.as_deref().and_then(broker_fault));
     let faults = BTreeSet::from_iter(faults.map(|it| format!("a TLS file is faulty: {it}")));
-    let mut checks = Vec::from_iter(faults.into_iter().map(|it| Topic::Tls.fail(it, CORRECT)));
+    let mut checks = Vec::from_iter(
+        faults
+            .into_iter()
+            .map(|it| CheckTopic::Tls.fail(it, CORRECT)),
+    );
 
     let lifetimes = files.lifetimes(now);
     for own in &lifetimes {
@@ -60,14 +64,14 @@ pub(super) fn check_tls(files: &TlsFiles, now: SystemTime) -> Vec<Check> {
 
         checks.extend(match expiry {
             Expiry::Distant => None,
-            Expiry::Soon => Some(Topic::Tls.note(text).advise(RENEW)),
+            Expiry::Soon => Some(CheckTopic::Tls.note(text).advise(RENEW)),
             Expiry::Past if has_successor => {
-                Some(Topic::Tls.note(text).advise(
+                Some(CheckTopic::Tls.note(text).advise(
                     "Other CAs in that file are valid. If no peer needs this one, remove it.",
                 ))
             }
-            Expiry::Past => Some(Topic::Tls.fail(text, RENEW)),
-            Expiry::NotYetValid => Some(Topic::Tls.fail(
+            Expiry::Past => Some(CheckTopic::Tls.fail(text, RENEW)),
+            Expiry::NotYetValid => Some(CheckTopic::Tls.fail(
                 text,
                 "Check the clock, or use the earlier certificate until then.",
             )),
@@ -80,11 +84,12 @@ pub(super) fn check_tls(files: &TlsFiles, now: SystemTime) -> Vec<Check> {
             "a revocation list in {} has expired, and stays in force",
             file.display()
         );
-        checks.push(Topic::Tls.note(text).advise(RENEW));
+        checks.push(CheckTopic::Tls.note(text).advise(RENEW));
     }
 
     if checks.is_empty() && !lifetimes.is_empty() {
-        checks.push(Topic::Tls.ok("the TLS files are usable, and their certificates are valid"));
+        checks
+            .push(CheckTopic::Tls.ok("the TLS files are usable, and their certificates are valid"));
     }
     checks
 }

@@ -8,12 +8,12 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use super::sockets::{Inode, LocatedBroker, process_with};
-use super::{Check, Status, Topic};
+use super::{Check, CheckTopic, Status};
 
 /// Turns the failure into a note with this reason.
 pub(super) fn accept(checks: &mut [Check], reason: &str) {
     for check in checks.iter_mut().filter(|it| is_remote_guest(it)) {
-        *check = Topic::Logins.note(format!("{}; {reason}", check.text));
+        *check = CheckTopic::Logins.note(format!("{}; {reason}", check.text));
     }
 }
 
@@ -43,7 +43,7 @@ fn holds_for_all(
 
 /// A remote `guest`, with or without that name, is the only failure or doubt of its topic.
 fn is_remote_guest(check: &Check) -> bool {
-    check.check == Topic::Logins && matches!(check.status, Status::Fail | Status::Unknown)
+    check.check == CheckTopic::Logins && matches!(check.status, Status::Fail | Status::Unknown)
 }
 
 pub(super) fn is_held_by_mosquitto(socket: Inode) -> bool {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use gate::internal::{all_syntaxes, default_limit};
 use gate::policy::{Direction, Identity, Mode, Policy};
 
-use super::{Check, Status, Topic};
+use super::{Check, CheckTopic, Status};
 use crate::services::names::without_signatures;
 use crate::services::traffic::SizeClass;
 use crate::settings::cli::counted;
@@ -16,7 +16,7 @@ use crate::tools::shared::draft::size_text;
 pub(super) fn checks(policy: &Arc<Policy>, classes: &[SizeClass]) -> Vec<Check> {
     let enforced = enforcement(policy);
     match general_exemption(policy, classes).filter(|_| enforced.status != Status::Fail) {
-        Some(rule) => vec![Topic::Limits.fail(
+        Some(rule) => vec![CheckTopic::Limits.fail(
             format!(
                 "{} lifts the limit for everybody",
                 without_signatures(&rule)
@@ -81,25 +81,25 @@ fn enforcement(policy: &Policy) -> Check {
 
     match default.limit.size.0 {
         0 if rules.iter().all(|it| it.limit.size.0 == 0) => {
-            Topic::Limits.fail("no limit is set for the size of sent messages", add_default)
+            CheckTopic::Limits.fail("no limit is set for the size of sent messages", add_default)
         }
-        _ if policy.mode() == Mode::DryRun => Topic::Limits.fail(
+        _ if policy.mode() == Mode::DryRun => CheckTopic::Limits.fail(
             "this is a dry run, so no limit is enforced",
             "Remove --dry-run.",
         ),
-        0 if default.has_applied => Topic::Limits.fail(
+        0 if default.has_applied => CheckTopic::Limits.fail(
             "clients send messages that match no rule, and these have no limit",
             add_default,
         ),
-        0 => Topic::Limits
+        0 => CheckTopic::Limits
             .unknown(format!(
                 "there is no default beside {counted}, so other clients would have no limit"
             ))
             .advise(add_default),
         size if rules.is_empty() => {
-            Topic::Limits.ok(format!("limits are enforced: {}", size_text(size)))
+            CheckTopic::Limits.ok(format!("limits are enforced: {}", size_text(size)))
         }
-        size => Topic::Limits.ok(format!(
+        size => CheckTopic::Limits.ok(format!(
             "limits are enforced: {}, and {counted}",
             size_text(size)
         )),
@@ -116,7 +116,7 @@ fn exemptions(policy: &Policy) -> Option<Check> {
     rules.pop().expect("the default comes last");
     rules.retain(|it| it.limit.size.0 == 0);
     let first = without_signatures(&rules.first()?.limit.rule);
-    Some(Topic::Limits.note(match rules.len() {
+    Some(CheckTopic::Limits.note(match rules.len() {
         1 => format!("{first} permits any size"),
         all => format!("{all} rules permit any size, such as {first}"),
     }))

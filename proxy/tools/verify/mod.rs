@@ -36,7 +36,7 @@ use crate::tools::shared::text::{json_text, printable};
 #[derive(Debug, Serialize, Deserialize)]
 struct Check {
     status: Status,
-    check: Topic,
+    check: CheckTopic,
     text: String,
     /// What to do; each failure has one.
     remedy: Option<String>,
@@ -54,7 +54,7 @@ enum Status {
 /// What a check is about, in the order of the output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-enum Topic {
+enum CheckTopic {
     Limits,
     Tls,
     Logins,
@@ -77,7 +77,7 @@ pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
     if site.version.is_none() {
         let text = "the running sizegate is too old to check certificates, remote guests and exemptions for everybody";
         checks.push(
-            Topic::Limits
+            CheckTopic::Limits
                 .unknown(text)
                 .advise("Restart it with this version."),
         );
@@ -101,7 +101,8 @@ pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
             ));
         }
         Err(error) => checks.push(
-            Topic::UpstreamPort.unknown(format!("the listening sockets cannot be read: {error}")),
+            CheckTopic::UpstreamPort
+                .unknown(format!("the listening sockets cannot be read: {error}")),
         ),
     }
 
@@ -110,7 +111,9 @@ pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
         guest::accept(&mut checks, "--allow-guest accepts that");
     }
     checks.extend(site.default_drain.map(drain_note));
-    checks.push(Topic::OtherPorts.note("firewalls and network policies cannot be seen from here"));
+    checks.push(
+        CheckTopic::OtherPorts.note("firewalls and network policies cannot be seen from here"),
+    );
 
     checks.sort_by_key(|it| it.check);
     let [findings, unknown] = [Status::Fail, Status::Unknown]
@@ -131,7 +134,7 @@ pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
 /// The default suits a cluster, and only the operator knows whether the clients have another node.
 fn drain_note(drain: Duration) -> Check {
     let drain = humantime::format_duration(drain);
-    Topic::Shutdown
+    CheckTopic::Shutdown
         .note(format!("--drain-timeout is not set, so a restart keeps the ports closed for a drain of up to {drain}"))
         .advise("On a single node, set --drain-timeout=0s --linger=1s.")
 }
@@ -158,7 +161,7 @@ impl Check {
     }
 }
 
-impl Topic {
+impl CheckTopic {
     fn ok(self, text: impl Into<String>) -> Check {
         self.with(Status::Ok, text)
     }

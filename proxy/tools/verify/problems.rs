@@ -3,7 +3,7 @@
 use gate::policy::Mode;
 use gate::protocols::{OnUnknown, Settings};
 
-use super::{Check, Topic, sentence};
+use super::{Check, CheckTopic, sentence};
 use crate::services::traffic::{ProblemKind, ProblemReport};
 
 /// The match has no wildcard, so that a new kind cannot be forgotten.
@@ -15,16 +15,16 @@ pub(super) fn check(
     use ProblemKind::*;
 
     match kind {
-        RemoteGuest => Some(Topic::Logins.fail(
+        RemoteGuest => Some(CheckTopic::Logins.fail(
             format!("the broker has accepted a remote guest from {}, which it saw as a local client", problem.peer?),
             "For RabbitMQ, add --local-user guest, or delete that user, and then restart sizegate. If guest is meant for remote clients, run verify with --allow-guest.",
         )),
         UncheckedWebSocket => {
             let policy = &settings.policy;
             let is_still_forwarded = settings.amqp10.on_opaque == OnUnknown::Forward || policy.only_observes() || policy.mode() == Mode::DryRun;
-            is_still_forwarded.then(|| Topic::Limits.fail("a WebSocket client was forwarded unread", sentence(&problem.text)))
+            is_still_forwarded.then(|| CheckTopic::Limits.fail("a WebSocket client was forwarded unread", sentence(&problem.text)))
         }
-        OtherAddress => Some(Topic::OtherPorts.unknown(format!("the broker has named another address, {}", problem.text))),
+        OtherAddress => Some(CheckTopic::OtherPorts.unknown(format!("the broker has named another address, {}", problem.text))),
         // The check of that broker weighs it.
         Mismatch { .. } => None,
         // No verdict depends on the state.

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
 use super::anonymous::AnonymousLogins;
-use super::{Check, Status, Topic, files, limits, problems, sentence};
+use super::{Check, CheckTopic, Status, files, limits, problems, sentence};
 use crate::services::brokers::{BrokerState, BrokerStates, Conflict, RepeatedCut, RuleUse};
 use crate::services::names::without_signatures;
 use crate::services::traffic::{ProblemKind, ProblemReport};
@@ -79,7 +79,7 @@ impl Site {
         checks.extend(files::check_tls(&self.tls, SystemTime::now()));
         if settings.amqp10.on_opaque == OnUnknown::Forward && !policy.only_observes() {
             let text = "with --on-unknown forward, a client of another protocol has no limit";
-            checks.push(Topic::Limits.unknown(text).advise(
+            checks.push(CheckTopic::Limits.unknown(text).advise(
                 "Remove that flag, unless the broker serves only AMQP and MQTT on its port.",
             ));
         }
@@ -91,7 +91,7 @@ impl Site {
         checks
             .extend(newest.filter_map(|(kind, problem)| problems::check(kind, problem, &settings)));
         checks.extend(self.blind_upstreams.iter().map(|upstream| {
-            Topic::Logins
+            CheckTopic::Logins
                 .note(format!("listeners with and without client certificates share the upstream {upstream}, which cannot tell them apart"))
                 .advise("If a certificate is to grant rights, give its listener an upstream of its own.")
         }));
@@ -106,7 +106,7 @@ impl Site {
             .iter()
             .filter(|(_, destination)| *destination == Destination::Original);
         checks.extend(redirects.map(|(listen, _)| {
-            Topic::UpstreamPort
+            CheckTopic::UpstreamPort
                 .unknown(format!(
                     "{listen} takes redirected clients, and the packet filter cannot be seen"
                 ))
@@ -153,18 +153,18 @@ impl Site {
         let has_served = !brokers.served(broker).is_empty();
 
         match (mismatch, state.is_up) {
-            _ if state.is_down() => Topic::Broker.fail(
+            _ if state.is_down() => CheckTopic::Broker.fail(
                 format!("{route}, which is unreachable"),
                 "Start the broker, or correct --upstream and its TLS flags. The log line \"broker unreachable\" has the cause.",
             ),
             // Flags that have worked are not suspects: any client can speak the wrong protocol.
-            (Some(hint), _) if has_served => Topic::Broker
+            (Some(hint), _) if has_served => CheckTopic::Broker
                 .unknown(format!("{route}, which has accepted clients, but has not answered another within the last hour"))
                 .advise(sentence(hint)),
-            (Some(hint), _) => Topic::Broker.fail(format!("{route}, which does not fit the flags"), sentence(hint)),
-            (None, None) => Topic::Broker.unknown(format!("{route}, which has not answered yet")).advise("Try again after --connect-timeout."),
-            (None, Some(_)) if has_served => Topic::Broker.ok(format!("{route}, which answers and has accepted clients")),
-            (None, Some(_)) => Topic::Broker
+            (Some(hint), _) => CheckTopic::Broker.fail(format!("{route}, which does not fit the flags"), sentence(hint)),
+            (None, None) => CheckTopic::Broker.unknown(format!("{route}, which has not answered yet")).advise("Try again after --connect-timeout."),
+            (None, Some(_)) if has_served => CheckTopic::Broker.ok(format!("{route}, which answers and has accepted clients")),
+            (None, Some(_)) => CheckTopic::Broker
                 .ok(format!("{route}, which answers"))
                 .advise("No client has logged in yet. Only a login shows that the broker fits the flags."),
         }
@@ -181,11 +181,11 @@ fn cuts(broker: &str, brokers: &BrokerStates) -> Vec<Check> {
     Vec::from_iter(own.map(|cut| {
         let known = brokers.limits().lowest_of(broker, cut.message.syntax);
         match known.filter(|it| *it < cut.message.size && cut.message.limit > 0) {
-            Some(limit) => Topic::BrokerRefusal.fail(
+            Some(limit) => CheckTopic::BrokerRefusal.fail(
                 format!("{}, and has named a limit of {limit} bytes", cut.text()),
                 Conflict::remedy(LimitSign::Refused),
             ),
-            None => Topic::BrokerRefusal
+            None => CheckTopic::BrokerRefusal
                 .unknown(cut.text())
                 .advise(sentence(RepeatedCut::HINT)),
         }
@@ -204,11 +204,11 @@ fn own_limit(
         let text = conflict.text();
         let remedy = Conflict::remedy(conflict.sign);
         match conflict.sign {
-            _ if rules.excuses(&conflict) => Topic::BrokerLimit
+            _ if rules.excuses(&conflict) => CheckTopic::BrokerLimit
                 .note(format!("{text}, but also serves another protocol or upstream"))
                 .advise("The broker refuses larger messages itself. To let sizegate do that, give these clients a rule of their own."),
-            LimitSign::Advertised => Topic::BrokerLimit.fail(text, remedy),
-            LimitSign::Refused => Topic::BrokerRefusal.fail(text, remedy),
+            LimitSign::Advertised => CheckTopic::BrokerLimit.fail(text, remedy),
+            LimitSign::Refused => CheckTopic::BrokerRefusal.fail(text, remedy),
         }
     }));
 
@@ -231,8 +231,8 @@ fn own_limit(
             .find(|rule| !rules.serves_others(rule, Some(broker), protocol));
         let named = format!("{broker} has named a limit of {lowest} bytes for {protocol}");
         checks.push(match doubtful {
-            None => Topic::BrokerLimit.ok(format!("{named}, and the rules of its clients fit")),
-            Some(rule) => Topic::BrokerLimit
+            None => CheckTopic::BrokerLimit.ok(format!("{named}, and the rules of its clients fit")),
+            Some(rule) => CheckTopic::BrokerLimit
                 .unknown(format!("{named}, but none to a client of {rule}, which permits more"))
                 .advise("If the broker has one limit for all clients, raise it, or lower that of the rule."),
         });
@@ -246,7 +246,7 @@ fn own_limit(
         format!(" for {}", unnamed.join(" or "))
     };
     checks.push(
-        Topic::BrokerLimit
+        CheckTopic::BrokerLimit
             .unknown(format!("{broker} has named no limit of its own{scope}; a broker can name it only to clients of MQTT 5.0 and AMQP 1.0"))
             .advise("Check that its configuration permits your largest limit."),
     );

@@ -12,7 +12,7 @@ use crate::timer::earliest;
 #[derive(Debug, Default)]
 pub(super) struct Channels {
     /// Boxed, because the map reserves room for eleven.
-    entries: BTreeMap<Channel, Box<Entry>>,
+    entries: BTreeMap<Channel, Box<ChannelEntry>>,
     /// The sum of the entries' weights.
     weight: usize,
     /// The channels that may have a timed wait.
@@ -20,7 +20,7 @@ pub(super) struct Channels {
 }
 
 #[derive(Debug, Default)]
-struct Entry {
+struct ChannelEntry {
     state: ChannelState,
     /// The last result of [`ChannelState::weight`].
     weight: usize,

@@ -30,7 +30,7 @@ pub(super) struct LinkCredit {
     /// Deliveries that the receiver is never sent.
     refused: u32,
     /// The receiver's last flow.
-    grant: Option<Grant>,
+    grant: Option<CreditGrant>,
     /// The encoded properties of that flow.
     properties: Option<Box<[u8]>>,
     drain_end: DrainEnd,
@@ -61,7 +61,7 @@ enum DrainEnd {
 
 /// The credit in a receiver's flow.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Grant {
+pub(super) struct CreditGrant {
     /// The delivery-count of the flow.
     pub(super) delivery_count: Option<u32>,
     /// The credit from that delivery-count on.
@@ -72,7 +72,7 @@ pub(super) struct Grant {
     pub(super) echo: bool,
 }
 
-impl Grant {
+impl CreditGrant {
     fn of(flow: &Flow) -> Option<Self> {
         Some(Self {
             delivery_count: flow.delivery_count,
@@ -232,7 +232,7 @@ impl LinkCredit {
         self.refused = self.refused.wrapping_add(self.unseen());
         self.drain_end = DrainEnd::BySender;
 
-        let grant = Grant::of(flow);
+        let grant = CreditGrant::of(flow);
         let before = self.allowed();
         self.grant = grant;
         if let (Some(grant), Some(now)) = (grant, self.allowed()) {
@@ -262,7 +262,7 @@ impl LinkCredit {
     ///
     /// This is the remaining credit, or the last grant minus the unsettled pre-settled deliveries if
     /// that is less. Credits are compared by the sum of delivery-count and link-credit.
-    pub(super) fn advertise(&mut self) -> Option<Grant> {
+    pub(super) fn advertise(&mut self) -> Option<CreditGrant> {
         self.withheld = self.withheld_now();
         debug_assert!(
             self.withheld == 0 || self.unsettled > 0,
@@ -278,7 +278,7 @@ impl LinkCredit {
             Some((known, _)) if self.differs() => Some(known),
             _ => grant.delivery_count,
         };
-        Some(Grant {
+        Some(CreditGrant {
             delivery_count,
             link_credit: grant.link_credit.saturating_sub(self.withheld),
             ..grant
@@ -304,7 +304,7 @@ impl LinkCredit {
     pub(super) fn revoke(&mut self) {
         let received = self.begun.wrapping_sub(self.refused);
         self.drain_end = DrainEnd::BySender;
-        self.grant = Some(Grant {
+        self.grant = Some(CreditGrant {
             delivery_count: self.initial.map(|initial| initial.wrapping_add(received)),
             link_credit: 0,
             drain: false,

@@ -21,7 +21,7 @@ pub(super) struct FailedTransactions {
 
 /// What happens to a transfer to the coordinator.
 #[derive(Debug)]
-pub(super) enum Request {
+pub(super) enum CoordinatorRequest {
     /// It is forwarded unchanged.
     Forward,
     /// It commits a failed transaction, and is forwarded with this change.
@@ -57,14 +57,17 @@ impl FailedTransactions {
     }
 
     /// Decides on a transfer that cannot be read as a complete request.
-    pub(super) fn judge_unread(&self) -> Request {
+    pub(super) fn judge_unread(&self) -> CoordinatorRequest {
         detach_for(self.causes.values().next())
     }
 
     /// Decides on a request in one frame. Nothing is recorded before the frame is complete.
-    pub(super) fn judge(&mut self, incoming: &IncomingTransfer<'_>) -> Result<Request, Halt> {
+    pub(super) fn judge(
+        &mut self,
+        incoming: &IncomingTransfer<'_>,
+    ) -> Result<CoordinatorRequest, Halt> {
         if self.causes.is_empty() {
-            return Ok(Request::Forward);
+            return Ok(CoordinatorRequest::Forward);
         }
         if incoming.input.len() < incoming.len() {
             return Err(Halt::NeedMore(incoming.len()));
@@ -75,7 +78,7 @@ impl FailedTransactions {
                 txn_id,
                 to_rollback,
             }) => (key(txn_id), to_rollback),
-            Some(TransactionRequest::Declare) => return Ok(Request::Forward),
+            Some(TransactionRequest::Declare) => return Ok(CoordinatorRequest::Forward),
             None => return Ok(self.judge_unread()),
         };
 
@@ -85,16 +88,16 @@ impl FailedTransactions {
             return Ok(detach_for(self.causes.get(txn_id)));
         }
         Ok(match (to_rollback, self.causes.remove(txn_id)) {
-            (Some(edit), Some(cause)) => Request::RollBack(edit, cause),
-            _ => Request::Forward,
+            (Some(edit), Some(cause)) => CoordinatorRequest::RollBack(edit, cause),
+            _ => CoordinatorRequest::Forward,
         })
     }
 }
 
-fn detach_for(cause: Option<&Cause>) -> Request {
+fn detach_for(cause: Option<&Cause>) -> CoordinatorRequest {
     cause
         .map(Cause::rollback)
-        .map_or(Request::Forward, Request::Detach)
+        .map_or(CoordinatorRequest::Forward, CoordinatorRequest::Detach)
 }
 
 /// The part of a txn-id that is kept. A valid one has at most 32 bytes (AMQP 1.0 §4.5.4).

@@ -50,7 +50,7 @@ struct Stretch {
 
 /// Which side's delivery-ids a disposition contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Origin {
+pub(super) enum IdOrigin {
     /// Those of the sender of the deliveries.
     Sender,
     /// Those of the receiver.
@@ -156,7 +156,7 @@ impl Translator {
     /// Removes a delivery that needs no more dispositions.
     pub(super) fn forget(&mut self, id: u32) {
         let sent = self.sent(id);
-        self.settle(Origin::Sender, sent, sent);
+        self.settle(IdOrigin::Sender, sent, sent);
     }
 
     /// Removes the deliveries of a closed link.
@@ -180,14 +180,14 @@ impl Translator {
     /// are left out. `None` if the range has too many stretches.
     pub(super) fn disposition(
         &mut self,
-        origin: Origin,
+        origin: IdOrigin,
         run: IdRun,
         settled: bool,
     ) -> Option<Vec<IdRun>> {
         let (first, last) = ascending(run);
         let unwrap = |id| match origin {
-            Origin::Sender => self.sent(id),
-            Origin::Receiver => near(self.next, id),
+            IdOrigin::Sender => self.sent(id),
+            IdOrigin::Receiver => near(self.next, id),
         };
         let (first, last) = (unwrap(first), unwrap(last));
         let named = self.positions(origin, first, last);
@@ -217,7 +217,7 @@ impl Translator {
     }
 
     /// Removes the deliveries with these ids of a side.
-    fn settle(&mut self, origin: Origin, first: u64, last: u64) {
+    fn settle(&mut self, origin: IdOrigin, first: u64, last: u64) {
         self.split(origin, first);
         self.split(origin, last + 1);
         let settled = self.positions(origin, first, last);
@@ -225,7 +225,7 @@ impl Translator {
     }
 
     /// Splits a stretch so that one begins with this id of a side.
-    fn split(&mut self, origin: Origin, id: u64) {
+    fn split(&mut self, origin: IdOrigin, id: u64) {
         let at = self.positions(origin, id, id);
         let Some(stretch) = self.stretches.range_mut(at.clone()).next() else {
             return;
@@ -245,7 +245,7 @@ impl Translator {
     }
 
     /// The positions of the stretches with ids of a side from first to last.
-    fn positions(&self, origin: Origin, first: u64, last: u64) -> Range<usize> {
+    fn positions(&self, origin: IdOrigin, first: u64, last: u64) -> Range<usize> {
         let stretches = &self.stretches;
         let start = stretches.partition_point(|it| it.ids(origin).0 + it.len <= first);
         let end = stretches.partition_point(|it| it.ids(origin).0 <= last);
@@ -260,10 +260,10 @@ impl Translator {
 
 impl Stretch {
     /// The first id on this side, and on the other.
-    fn ids(&self, origin: Origin) -> (u64, u64) {
+    fn ids(&self, origin: IdOrigin) -> (u64, u64) {
         match origin {
-            Origin::Sender => (self.sent, self.received),
-            Origin::Receiver => (self.received, self.sent),
+            IdOrigin::Sender => (self.sent, self.received),
+            IdOrigin::Receiver => (self.received, self.sent),
         }
     }
 

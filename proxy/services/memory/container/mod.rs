@@ -46,7 +46,7 @@ pub(crate) struct Container {
     statistics: Option<File>,
     /// `/proc/self/statm`.
     process: Option<File>,
-    version: &'static Version,
+    version: &'static CgroupVersion,
 }
 
 /// The lowest limit of a group.
@@ -67,7 +67,7 @@ struct LimitFile {
 
 /// The names in one version of cgroups.
 #[derive(Debug)]
-struct Version {
+struct CgroupVersion {
     /// The controllers in `/proc/self/cgroup`.
     controllers: &'static str,
     mount: &'static str,
@@ -95,13 +95,14 @@ impl Container {
             let mut fields = line.splitn(3, |&byte| byte == b':').skip(1);
             let controllers = std::str::from_utf8(fields.next()?).ok()?;
             let group = OsStr::from_bytes(fields.next()?.strip_prefix(b"/")?);
-            let is_named =
-                |version: &&Version| controllers.split(',').any(|it| it == version.controllers);
+            let is_named = |version: &&CgroupVersion| {
+                controllers.split(',').any(|it| it == version.controllers)
+            };
             Self::of_group(root, Path::new(group), VERSIONS.iter().find(is_named)?)
         })
     }
 
-    fn of_group(root: &Path, group: &Path, version: &'static Version) -> Option<Self> {
+    fn of_group(root: &Path, group: &Path, version: &'static CgroupVersion) -> Option<Self> {
         // A container may see its own group at the top, although the line has the path on the host. So folders that
         // do not exist are skipped.
         let mount = root.join(version.mount);
@@ -216,8 +217,8 @@ fn read<'a>(file: &File, room: &'a mut [u8]) -> Option<&'a str> {
     std::str::from_utf8(room.get(..len)?).ok()
 }
 
-static VERSIONS: [Version; 2] = [
-    Version {
+static VERSIONS: [CgroupVersion; 2] = [
+    CgroupVersion {
         controllers: "",
         mount: "sys/fs/cgroup",
         limit: "memory.max",
@@ -229,7 +230,7 @@ static VERSIONS: [Version; 2] = [
         counts_kernel_memory: true,
     },
     // Version 1 does not count socket buffers, neither in the use nor against the limit.
-    Version {
+    CgroupVersion {
         controllers: "memory",
         mount: "sys/fs/cgroup/memory",
         limit: "memory.limit_in_bytes",

@@ -27,7 +27,7 @@ pub(super) struct AddressLoads {
     /// [`MAX_ADDRESSES`] of them, bucket after bucket.
     counters: Box<[Counter]>,
     /// One for each counter.
-    rows: Mutex<Vec<Option<Box<Row>>>>,
+    rows: Mutex<Vec<Option<Box<LoadRow>>>>,
     site: SiteVolume,
     /// Random, so that a client cannot choose the counter of another address.
     key: u64,
@@ -42,7 +42,7 @@ struct Counter {
 }
 
 #[derive(Debug)]
-struct Row {
+struct LoadRow {
     /// Its first drawn message.
     note: Arc<Note>,
     before: History<Load>,
@@ -57,11 +57,11 @@ pub(super) struct AddressSampler {
     /// A hash of its vhost; 0 without one.
     vhost: u64,
     /// The drawn messages of this turn whose addresses have no counter. At most [`MAX_ADDRESSES`].
-    newcomers: Vec<Newcomer>,
+    newcomers: Vec<NewAddress>,
 }
 
 #[derive(Debug)]
-struct Newcomer {
+struct NewAddress {
     /// The hash of its address.
     address: u64,
     sample: SampledMessage,
@@ -123,7 +123,7 @@ impl AddressLoads {
                 lightest(weights.enumerate().collect(), MAX_ADDRESSES / 2).expect("a full list");
             newcomers.remove(at);
         }
-        newcomers.push(Newcomer {
+        newcomers.push(NewAddress {
             address,
             sample: SampledMessage::new(message),
             load,
@@ -146,7 +146,7 @@ impl AddressLoads {
         }
 
         let mut rows = lock(&self.rows);
-        for Newcomer {
+        for NewAddress {
             address,
             sample,
             load,
@@ -161,7 +161,12 @@ impl AddressLoads {
         }
     }
 
-    fn replace_lightest(&self, rows: &mut [Option<Box<Row>>], owner: u64, note: Note) -> &Counter {
+    fn replace_lightest(
+        &self,
+        rows: &mut [Option<Box<LoadRow>>],
+        owner: u64,
+        note: Note,
+    ) -> &Counter {
         let bucket = self
             .counters
             .iter()
@@ -181,7 +186,7 @@ impl AddressLoads {
             };
 
         counter.begin(owner);
-        *row = Some(Box::new(Row {
+        *row = Some(Box::new(LoadRow {
             note: Arc::new(note),
             before: History::default(),
             handicap,
@@ -282,7 +287,7 @@ impl Counter {
     }
 }
 
-impl Row {
+impl LoadRow {
     fn in_hour(&self, counter: &Counter) -> Load {
         counter.load.read().since(self.before.earliest().hour)
     }

@@ -49,7 +49,7 @@ pub(crate) const COPY_FACTOR: u64 = 3;
 
 /// The way of a client to its broker.
 #[derive(Clone, Debug)]
-pub(crate) struct Route {
+pub(crate) struct ClientRoute {
     pub(crate) upstream: Arc<str>,
     /// Whether the broker could have named a limit to the client, and has named none.
     pub(crate) is_unlimited: bool,
@@ -72,7 +72,7 @@ pub(crate) struct Note {
     /// The limit that the broker has named to its client.
     pub(crate) broker_limit: Option<u64>,
     /// None in a snapshot, and until the broker has accepted the client.
-    pub(crate) route: Option<Route>,
+    pub(crate) route: Option<ClientRoute>,
     /// See [`Note::copy_of_job`].
     pub(crate) is_job_copy: bool,
 }

@@ -27,16 +27,16 @@ pub(super) struct RepeatFilter {
 
 /// Only messages of the same scope repeat each other.
 #[derive(Clone, Copy, Debug, Default, Hash)]
-pub(super) struct Scope(u64);
+pub(super) struct RepeatScope(u64);
 
 impl RepeatFilter {
     /// A scope that has had no message.
-    pub(super) fn new_scope(&self) -> Scope {
-        Scope(self.latest_scope.fetch_add(1, Relaxed) + 1)
+    pub(super) fn new_scope(&self) -> RepeatScope {
+        RepeatScope(self.latest_scope.fetch_add(1, Relaxed) + 1)
     }
 
     /// Whether a message is a repeat. If it is not, it is remembered.
-    pub(super) fn is_repeated(&self, scope: Scope, message: &JudgedMessage<'_>) -> bool {
+    pub(super) fn is_repeated(&self, scope: RepeatScope, message: &JudgedMessage<'_>) -> bool {
         let Ok(size) = u32::try_from(message.size) else {
             return false;
         };

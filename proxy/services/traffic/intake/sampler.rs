@@ -25,7 +25,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use gate::internal::{JudgedMessage, known_up_to, near_address_limit};
 use gate::{Direction, Meter};
 
-use super::repeats::{RepeatFilter, Scope};
+use super::repeats::{RepeatFilter, RepeatScope};
 use crate::services::traffic::ByDirection;
 
 /// The state of one connection.
@@ -36,7 +36,7 @@ pub(crate) struct Sampler {
     /// The second of its latest turn, from 1; 0 before the first turn.
     second: u32,
     /// This connection in this second.
-    scope: Scope,
+    scope: RepeatScope,
 }
 
 /// What the sampler has seen in one direction.

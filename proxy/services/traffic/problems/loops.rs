@@ -28,7 +28,7 @@ pub(crate) struct LoopDetector {
     /// Empty until the first one leaves.
     known_ids: Vec<u16>,
     ids: Suspects<IdStreaks>,
-    addresses: Suspects<Streak>,
+    addresses: Suspects<EventStreak>,
 }
 
 /// The end of a connection that the broker had accepted.
@@ -126,10 +126,10 @@ impl<T: Default> Suspects<T> {
 #[derive(Debug, Default)]
 struct IdStreaks {
     /// Those that ended with a normal DISCONNECT, while no addresses took turns.
-    of_script: Streak,
-    others: Streak,
+    of_script: EventStreak,
+    others: EventStreak,
     /// Those from an address that the id had before, but not last. A device that has moved does not come back.
-    turns: Streak,
+    turns: EventStreak,
     /// At most [`MAX_SHARERS`], the latest last.
     peers: Vec<IpAddr>,
 }
@@ -170,7 +170,7 @@ impl IdStreaks {
 
 /// Events that keep a [`Frequency`]: each of several steps in a row has enough of them.
 #[derive(Debug, Default)]
-struct Streak {
+struct EventStreak {
     /// The number of the step with the latest event.
     step: u64,
     in_step: u32,
@@ -187,7 +187,7 @@ struct Frequency {
     seconds: u64,
 }
 
-impl Streak {
+impl EventStreak {
     /// Counts an event. Returns whether the frequency has been kept for [`MIN_STEPS`].
     fn add(&mut self, frequency: Frequency, second: u64) -> bool {
         let step = second / frequency.seconds;

@@ -28,10 +28,10 @@ use crate::services::names::{
 
 /// The problems, the oldest first.
 #[derive(Debug, Default)]
-pub(crate) struct ProblemList(Mutex<Vec<Problem>>);
+pub(crate) struct ProblemList(Mutex<Vec<ListedProblem>>);
 
 #[derive(Debug)]
-struct Problem {
+struct ListedProblem {
     kind: ProblemKind,
     report: ProblemReport,
     /// When it last happened.
@@ -45,7 +45,7 @@ struct Problem {
     denied: BTreeSet<u64>,
 }
 
-impl Problem {
+impl ListedProblem {
     fn new(kind: ProblemKind, report: ProblemReport) -> Self {
         Self {
             kind,
@@ -365,7 +365,7 @@ impl ProblemList {
             }
         }
 
-        list.push(Problem::new(Blocked, new.clone()));
+        list.push(ListedProblem::new(Blocked, new.clone()));
         new
     }
 
@@ -382,7 +382,7 @@ impl ProblemList {
     /// do not fill the log either.
     fn count(&self, kind: ProblemKind, mut report: ProblemReport) -> bool {
         let mut list = self.current();
-        let is_of_kind = |known: &Problem| known.report.is(&kind);
+        let is_of_kind = |known: &ListedProblem| known.report.is(&kind);
         let mut logged_at = None;
         let mut backlogs = Vec::new();
         let mut denied = BTreeSet::new();
@@ -405,7 +405,7 @@ impl ProblemList {
             logged_at = list.remove(oldest).logged_at;
         }
 
-        let mut problem = Problem::new(kind, report);
+        let mut problem = ListedProblem::new(kind, report);
         problem.backlogs = backlogs;
         problem.denied = denied;
         let is_due = problem.take_warning(logged_at);
@@ -416,7 +416,7 @@ impl ProblemList {
     /// Records a remote client that the broker has accepted as `guest` because it saw a loopback address, and logs
     /// it if a warning is due. All such clients are one problem.
     pub(crate) fn add_remote_guest(&self, fields: &ConnectionFields<'_>) {
-        let mut guest = Problem::new(
+        let mut guest = ListedProblem::new(
             RemoteGuest,
             ProblemReport {
                 peer: Some(fields.peer.ip()),
@@ -449,12 +449,12 @@ impl ProblemList {
             .map(|it| ProblemReport::new(kind.name(), it));
         let mut list = self.current();
         list.retain(|known| known.kind != *kind);
-        list.extend(problems.map(|it| Problem::new(kind.clone(), it)));
+        list.extend(problems.map(|it| ListedProblem::new(kind.clone(), it)));
     }
 
     /// A remote guest, the problems without a client, and then all others, the newest first.
     pub(crate) fn report(&self) -> Vec<ProblemReport> {
-        let aged = |problem: &Problem| ProblemReport {
+        let aged = |problem: &ListedProblem| ProblemReport {
             age_seconds: problem.at.elapsed().as_secs(),
             waiting_bytes: problem.waiting_bytes(),
             clients: Some(problem.denied.len()).filter(|clients| *clients > 0),
@@ -474,7 +474,7 @@ impl ProblemList {
             .collect()
     }
 
-    fn current(&self) -> MutexGuard<'_, Vec<Problem>> {
+    fn current(&self) -> MutexGuard<'_, Vec<ListedProblem>> {
         let mut list = lock(&self.0);
         let now = Instant::now();
         list.retain(|problem| problem.report.is_lasting() || now < problem.at + KEPT);

@@ -22,8 +22,8 @@ use gate::{Direction, Meter};
 
 use super::activity::Recent;
 use super::client_counters::ClientCounters;
-use super::departed::{Claim, SpareRows};
-use super::logins::Presence;
+use super::departed::{RowClaim, SpareRows};
+use super::logins::ClientPresence;
 use super::pace::Busiest;
 use super::row_history::{RowHistory, RowReading};
 use super::weight::{Contribution, Shares, Weight, lightest};
@@ -47,7 +47,7 @@ pub(crate) enum KnownCounters {
 
 /// Whether a connection has just found the counters of its client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Row {
+pub(crate) enum RowState {
     Found,
     /// It had them before, or has none.
     Unchanged,
@@ -79,7 +79,7 @@ struct ListedClient {
     /// listed, and leaves out that of long ago.
     handicap: Weight,
     /// None if its login is unknown.
-    presence: Option<Arc<Presence>>,
+    presence: Option<Arc<ClientPresence>>,
     sums_before: Box<[SumsHistory; 2]>,
     history: Box<RowHistory>,
 }
@@ -175,7 +175,7 @@ impl ListedClients {
         connection: &mut ConnectionTraffic,
         meter: &Meter,
         fields: impl FnOnce() -> ConnectionFields<'a>,
-    ) -> Row {
+    ) -> RowState {
         let Some(counters) = self.own(connection.counters) else {
             return self.add_unlisted(connection, meter, &fields());
         };
@@ -183,7 +183,7 @@ impl ListedClients {
         if !connection.samples.is_empty() {
             counters.denied.add(connection.denied());
         }
-        Row::Unchanged
+        RowState::Unchanged
     }
 
     pub(crate) fn minute(&self) -> u32 {
@@ -219,7 +219,7 @@ impl ListedClients {
         connection: &mut ConnectionTraffic,
         meter: &Meter,
         fields: &ConnectionFields<'_>,
-    ) -> Row {
+    ) -> RowState {
         let loads = Loads::of_turn(meter);
         let denied = connection.denied();
         let presence = connection.open.as_ref().map(|open| &open.client);
@@ -251,7 +251,7 @@ impl ListedClients {
             if let Some(counters) = self.own(found) {
                 counters.add(meter);
                 counters.denied.add(denied);
-                return Row::Found;
+                return RowState::Found;
             }
         }
 
@@ -265,14 +265,14 @@ impl ListedClients {
                 party,
             );
         }
-        Row::Unchanged
+        RowState::Unchanged
     }
 
     /// The counters of a client. It gets new ones if the list has room, or if another client gives way.
     fn find(
         &self,
         fields: &ConnectionFields<'_>,
-        presence: Option<&Arc<Presence>>,
+        presence: Option<&Arc<ClientPresence>>,
         turn: &[Contribution<'_>; 2],
     ) -> KnownCounters {
         let client = ClientKey::new(fields);
@@ -432,7 +432,10 @@ impl ListedClients {
                 .counters
                 .get(listed.index)
                 .map(|it| lock(&it.peaks).clone());
-            let missed_at = listed.presence.as_deref().map_or(0, Presence::missed_at);
+            let missed_at = listed
+                .presence
+                .as_deref()
+                .map_or(0, ClientPresence::missed_at);
             let now = self.reading(listed);
 
             ClientRow {
@@ -461,17 +464,17 @@ impl ListedClients {
         })
     }
 
-    fn claim(&self, listed: &ListedClient) -> Claim {
+    fn claim(&self, listed: &ListedClient) -> RowClaim {
         let counted = Loads::of_sums(self.sums(listed)).total();
         let weight = listed.handicap.plus(counted);
         let counters = self.counters.get(listed.index);
         let [largest_sent, _] = counters.map_or([0; 2], |it| lock(&it.peaks).sizes());
-        Claim {
+        RowClaim {
             largest_sent,
             has_departed: listed
                 .presence
                 .as_deref()
-                .is_some_and(Presence::has_departed),
+                .is_some_and(ClientPresence::has_departed),
             weight,
             proven: weight.at_most(Weight::default().plus(counted)),
         }

@@ -26,7 +26,7 @@ pub(super) struct SpareRows {
 
 /// What decides whether a row is spare.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Claim {
+pub(super) struct RowClaim {
     pub(super) has_departed: bool,
     pub(crate) weight: Weight,
     /// The part of its weight that is no estimate.
@@ -44,7 +44,7 @@ impl SpareRows {
     }
 
     /// Finds the lighter half of the departed clients that are not heavy.
-    pub(crate) fn search(&mut self, mut rows: Vec<(&ClientKey, Claim)>) {
+    pub(crate) fn search(&mut self, mut rows: Vec<(&ClientKey, RowClaim)>) {
         let bar = |measure: fn(Weight) -> i64| {
             let mut amounts =
                 Vec::from_iter(rows.iter().map(|(_, claim)| Reverse(measure(claim.proven))));
@@ -80,7 +80,7 @@ impl SpareRows {
     /// The next row that is still spare.
     pub(crate) fn take(
         &mut self,
-        claim_of: impl Fn(&ClientKey) -> Option<Claim>,
+        claim_of: impl Fn(&ClientKey) -> Option<RowClaim>,
     ) -> Option<(ClientKey, Weight)> {
         loop {
             let client = self.clients.pop()?;
@@ -90,7 +90,7 @@ impl SpareRows {
         }
     }
 
-    fn is_spare(&self, claim: &Claim) -> bool {
+    fn is_spare(&self, claim: &RowClaim) -> bool {
         claim.has_departed
             && !claim.proven.exceeds(self.heavy)
             && claim.largest_sent <= self.large_size

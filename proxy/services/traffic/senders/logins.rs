@@ -26,7 +26,7 @@ pub(crate) struct LoginTables {
 #[derive(Debug, Default)]
 pub(crate) struct LoginTable {
     /// Those with a connection or a row, and a limited number of others.
-    entries: BTreeMap<NameHash, Entry>,
+    entries: BTreeMap<NameHash, LoginRow>,
     /// The number of entries after the last pruning.
     kept: usize,
     /// The minute of the last pruning; 0 before the first.
@@ -43,8 +43,8 @@ pub(crate) struct LoginTable {
 struct NameHash(u64);
 
 #[derive(Debug)]
-struct Entry {
-    presence: Arc<Presence>,
+struct LoginRow {
+    presence: Arc<ClientPresence>,
     /// By period, the newest first.
     logins: [u32; HOUR_PERIODS],
     doubtful_periods: u8,
@@ -53,7 +53,7 @@ struct Entry {
 
 /// What the connections of a client share with its row.
 #[derive(Debug)]
-pub(crate) struct Presence {
+pub(crate) struct ClientPresence {
     connections: AtomicU32,
     /// The last minute with a message that its row may lack; 0 if there was none.
     missed_at: AtomicU32,
@@ -62,8 +62,8 @@ pub(crate) struct Presence {
 /// Counts a connection as open until it is dropped.
 #[derive(Debug)]
 pub(crate) struct OpenConnection {
-    user: Arc<Presence>,
-    pub(crate) client: Arc<Presence>,
+    user: Arc<ClientPresence>,
+    pub(crate) client: Arc<ClientPresence>,
 }
 
 /// The figures of one client or user.
@@ -87,7 +87,7 @@ pub(crate) struct Returning {
 }
 
 /// A login that the broker has accepted.
-pub(crate) struct Login<'a> {
+pub(crate) struct AcceptedLogin<'a> {
     pub(crate) fields: &'a ConnectionFields<'a>,
     pub(crate) can_be_told: bool,
     pub(crate) minute: u32,
@@ -95,7 +95,7 @@ pub(crate) struct Login<'a> {
 }
 
 impl LoginTables {
-    pub(crate) fn add(&mut self, login: &Login<'_>) -> OpenConnection {
+    pub(crate) fn add(&mut self, login: &AcceptedLogin<'_>) -> OpenConnection {
         let [vhost, user, _, id, _] = names(login.fields);
         let names = [user.as_deref(), vhost.as_deref(), id.as_deref()];
         let [user, client] = self.hashes(names, login.fields.peer.ip());
@@ -108,12 +108,12 @@ impl LoginTables {
     pub(crate) fn of_client(&self, key: &ClientKey, peer: IpAddr) -> Option<LoginFigures> {
         let names = [&key.user, &key.vhost, &key.client].map(Option::as_deref);
         let [_, client] = self.hashes(names, peer);
-        self.clients.entries.get(&client).map(Entry::figures)
+        self.clients.entries.get(&client).map(LoginRow::figures)
     }
 
     pub(crate) fn of_user(&self, name: &str) -> Option<LoginFigures> {
         let user = NameHash(self.hasher.hash_one(name));
-        self.users.entries.get(&user).map(Entry::figures)
+        self.users.entries.get(&user).map(LoginRow::figures)
     }
 
     /// Begins another part of the hour.
@@ -148,14 +148,14 @@ impl LoginTable {
         all.collect()
     }
 
-    fn add(&mut self, name: NameHash, login: &Login<'_>) -> Arc<Presence> {
+    fn add(&mut self, name: NameHash, login: &AcceptedLogin<'_>) -> Arc<ClientPresence> {
         if self.entries.len() >= self.kept + MAX_DEPARTED.max(self.kept / 4) {
             self.prune(login.minute);
         }
 
         // A new entry may replace a pruned one.
-        let entry = self.entries.entry(name).or_insert_with(|| Entry {
-            presence: Arc::new(Presence {
+        let entry = self.entries.entry(name).or_insert_with(|| LoginRow {
+            presence: Arc::new(ClientPresence {
                 connections: 0.into(),
                 missed_at: self.pruned_at.into(),
             }),
@@ -182,7 +182,7 @@ impl LoginTable {
 
     /// Removes a returning name with fewer logins, if these are full. Returns whether there is room.
     fn make_room_for(&mut self, logins: u32) -> bool {
-        let logins_of = |name| self.entries.get(name).map_or(0, Entry::logins);
+        let logins_of = |name| self.entries.get(name).map_or(0, LoginRow::logins);
         if self.returning.len() >= MAX_RETURNING
             && let Some((fewest, name)) = self
                 .returning
@@ -237,7 +237,7 @@ impl LoginTable {
     }
 }
 
-impl Entry {
+impl LoginRow {
     fn logins(&self) -> u32 {
         self.logins.into_iter().fold(0, u32::saturating_add)
     }
@@ -252,7 +252,7 @@ impl Entry {
     }
 }
 
-impl Presence {
+impl ClientPresence {
     pub(super) fn has_departed(&self) -> bool {
         self.connections.load(Relaxed) == 0
     }
@@ -292,7 +292,7 @@ fn a_loop_keeps_its_count_and_its_name_among_random_ids() {
         let random = number.to_string();
         for name in [&random, &random, &random, "loop"] {
             let fields = &fields_of(name);
-            tables.add(&Login {
+            tables.add(&AcceptedLogin {
                 fields,
                 can_be_told: false,
                 minute: 1,

@@ -24,8 +24,8 @@ use crate::services::traffic::{Figures, Load, Note, Peaks, Sighting, Tally};
 /// The listed users. Clients without a user name share the empty name.
 #[derive(Debug, Default)]
 pub(crate) struct ListedUsers {
-    largest: Rows,
-    heaviest: Rows,
+    largest: UserRows,
+    heaviest: UserRows,
     /// No user in a full `largest` has smaller messages.
     smallest: [u64; 2],
     /// The weight that a row in a full `heaviest` needed at the last search.
@@ -40,7 +40,7 @@ pub(crate) struct ListedUsers {
     missed_at: u32,
 }
 
-type Rows = HashMap<Box<str>, Box<ListedUser>>;
+type UserRows = HashMap<Box<str>, Box<ListedUser>>;
 
 #[derive(Debug)]
 struct ListedUser {

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::shape::{shape, words};
 use crate::services::traffic::intake::sampler::{MAX_UNSAMPLED, RENEWAL};
-use crate::services::traffic::{COPY_FACTOR, Note, Route, smallest_similar};
+use crate::services::traffic::{COPY_FACTOR, ClientRoute, Note, smallest_similar};
 
 /// Messages of similar size.
 #[derive(Clone, Debug)]
@@ -26,7 +26,7 @@ pub(crate) struct SizeClass {
     /// The smallest message that it was given; `smallest <= smallest_sample`.
     pub(crate) smallest_sample: u64,
     /// The upstreams of its clients; empty if they are unknown, or more than [`MAX_ROUTES`].
-    pub(crate) routes: Vec<Route>,
+    pub(crate) routes: Vec<ClientRoute>,
     /// The reloads of the limits before its first message.
     pub(crate) first_reloads: u32,
     /// The highest limit that the broker has named to its clients; none unless it has named one to each.
@@ -219,7 +219,7 @@ impl SizeClass {
         has_grown
     }
 
-    fn add_routes(&mut self, routes: &[Route]) {
+    fn add_routes(&mut self, routes: &[ClientRoute]) {
         let is_unknown = self.routes.is_empty() || routes.is_empty();
         for route in routes {
             match self

@@ -39,7 +39,7 @@ struct Track {
     /// The uptime when the latest second ended; `began <= ticked`.
     ticked: Duration,
     /// The messages before the current slot.
-    before: Reading,
+    before: TotalsReading,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -76,13 +76,13 @@ impl Rankings {
 
 /// The messages of all clients since the start.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Reading {
+pub(super) struct TotalsReading {
     /// By direction.
     pub(super) sums: [Sums; 2],
     pub(super) denied: Loads,
 }
 
-impl Reading {
+impl TotalsReading {
     fn forwarded(&self) -> Loads {
         Loads::of_sums(self.sums).since(self.denied)
     }
@@ -107,7 +107,7 @@ impl Timeline {
         &mut self,
         uptime: Duration,
         clock: WallClock,
-        all: Reading,
+        all: TotalsReading,
         end_slot: impl Fn(Period) -> Rankings,
     ) {
         self.seconds.push((uptime, all.forwarded()));
@@ -134,7 +134,7 @@ impl Timeline {
         &self,
         uptime: Duration,
         clock: WallClock,
-        all: Reading,
+        all: TotalsReading,
         busy: impl Fn(Period) -> Rankings,
     ) -> TimelineCopy {
         let slots = Latest::new(|period| {
@@ -174,7 +174,7 @@ impl Timeline {
 
 impl Track {
     /// Keeps the slot that ends, and begins the next one at this uptime.
-    fn begin(&mut self, period: Period, ending: Slot, began: Duration, all: Reading) {
+    fn begin(&mut self, period: Period, ending: Slot, began: Duration, all: TotalsReading) {
         let length = slot_length(period);
         let kept = slot_count(period) - 1;
         // A suspended process has missed some slots.
@@ -193,7 +193,13 @@ impl Track {
         self.before = all;
     }
 
-    fn current_slot(&self, period: Period, clock: WallClock, all: Reading, busy: Rankings) -> Slot {
+    fn current_slot(
+        &self,
+        period: Period,
+        clock: WallClock,
+        all: TotalsReading,
+        busy: Rankings,
+    ) -> Slot {
         let [sent, received] = all.sums;
         let [sent_before, received_before] = self.before.sums;
         let tally = |sums: Sums| Tally {

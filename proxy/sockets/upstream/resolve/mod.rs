@@ -31,7 +31,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use tracing::{info, warn};
 
-use self::system::{Answer, Question};
+use self::system::{LookupAnswer, LookupQuestion};
 use super::ConnectError;
 use super::socket::DialPurpose;
 use crate::services::lock::lock;
@@ -41,13 +41,13 @@ use crate::settings::cli::Upstream;
 pub(super) struct BrokerName {
     /// The name and the port, for the log.
     broker: String,
-    look_up: Box<dyn Fn(Question) -> Lookup + Send + Sync>,
+    look_up: Box<dyn Fn(LookupQuestion) -> Lookup + Send + Sync>,
     state: Mutex<NameState>,
     /// The result of the newest look-up that has ended.
-    answer: watch::Sender<Answer>,
+    answer: watch::Sender<LookupAnswer>,
 }
 
-type Lookup = Pin<Box<dyn Future<Output = Answer> + Send>>;
+type Lookup = Pin<Box<dyn Future<Output = LookupAnswer> + Send>>;
 
 #[derive(Debug, Default)]
 struct NameState {
@@ -58,7 +58,7 @@ struct NameState {
     /// The number of the newest one that the name service has answered; `answered <= started`.
     answered: u64,
     /// The wait for the next answer, once a client has asked for one.
-    wait: Option<Wait>,
+    wait: Option<LookupWait>,
     /// The last addresses, and when they arrived.
     last_known: Option<(Vec<SocketAddr>, Instant)>,
     /// The duration of the quickest look-up that has found addresses. An average would take an outage for usual.
@@ -68,7 +68,7 @@ struct NameState {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Wait {
+struct LookupWait {
     /// When clients begin to use the last known addresses.
     fallback: Instant,
     next_lookup: Instant,
@@ -92,7 +92,7 @@ impl BrokerName {
 
     fn new(
         broker: &str,
-        look_up: impl Fn(Question) -> Lookup + Send + Sync + 'static,
+        look_up: impl Fn(LookupQuestion) -> Lookup + Send + Sync + 'static,
     ) -> Arc<Self> {
         Arc::new(Self {
             broker: broker.to_owned(),
@@ -155,7 +155,7 @@ impl BrokerName {
         lock(&self.state).usual.is_some()
     }
 
-    async fn next_answer(self: &Arc<Self>, purpose: DialPurpose) -> Answer {
+    async fn next_answer(self: &Arc<Self>, purpose: DialPurpose) -> LookupAnswer {
         let mut answers = self.answer.subscribe();
         while timeout_at(self.start_if_due(purpose), answers.changed())
             .await
@@ -208,7 +208,7 @@ impl BrokerName {
             return now + REPEAT_AFTER;
         }
 
-        let wait = state.wait.get_or_insert(Wait {
+        let wait = state.wait.get_or_insert(LookupWait {
             fallback: expected + FALL_BACK_AFTER,
             next_lookup: now,
         });
@@ -235,7 +235,7 @@ impl BrokerName {
     ///
     /// At a service that answers one query at a time, two look-ups both take twice as long.
     async fn repeat_if_quick(self: Arc<Self>, number: u64, deadline: Instant) {
-        _ = (self.look_up)(Question::SingleQuery).await;
+        _ = (self.look_up)(LookupQuestion::SingleQuery).await;
         if Instant::now() <= deadline {
             return self.run_lookup(number).await;
         }
@@ -249,7 +249,7 @@ impl BrokerName {
 
     async fn run_lookup(self: Arc<Self>, number: u64) {
         let began = Instant::now();
-        let answer = (self.look_up)(Question::AllAddresses).await;
+        let answer = (self.look_up)(LookupQuestion::AllAddresses).await;
         let duration = began.elapsed();
 
         let mut state = lock(&self.state);

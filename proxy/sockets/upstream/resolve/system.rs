@@ -10,7 +10,7 @@ use tokio::task::spawn_blocking;
 use crate::settings::cli::Upstream;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Question {
+pub(super) enum LookupQuestion {
     /// Takes up to two queries for each search domain.
     AllAddresses,
     /// Shows how quick the name service is. Its answer is not used.
@@ -18,15 +18,18 @@ pub(super) enum Question {
 }
 
 /// The addresses in the order that the system prefers. The error is `NotFound` if the name has none.
-pub(super) type Answer = Result<Vec<SocketAddr>, Arc<io::Error>>;
+pub(super) type LookupAnswer = Result<Vec<SocketAddr>, Arc<io::Error>>;
 
-pub(super) async fn ask(Upstream { host, port }: Upstream, question: Question) -> Answer {
+pub(super) async fn ask(
+    Upstream { host, port }: Upstream,
+    question: LookupQuestion,
+) -> LookupAnswer {
     let mut host = host.to_string();
     let mut hints = AddrInfoHints {
         socktype: SockType::Stream.into(),
         ..AddrInfoHints::default()
     };
-    if question == Question::SingleQuery {
+    if question == LookupQuestion::SingleQuery {
         // A final dot turns the search domains off.
         host = format!("{}.", host.trim_end_matches('.'));
         hints.address = AddrFamily::Inet.into();

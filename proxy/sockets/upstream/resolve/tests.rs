@@ -21,8 +21,8 @@ fn name_with(replies: &[Reply]) -> Arc<BrokerName> {
     let replies = Mutex::new(Vec::from(replies).into_iter().chain(last));
     BrokerName::new("broker:1", move |question| {
         let (millis, result) = match question {
-            Question::AllAddresses => lock(&replies).next().unwrap(),
-            Question::SingleQuery => (0, Err(NotFound)),
+            LookupQuestion::AllAddresses => lock(&replies).next().unwrap(),
+            LookupQuestion::SingleQuery => (0, Err(NotFound)),
         };
         Box::pin(async move {
             sleep(Duration::from_millis(millis)).await;
@@ -229,8 +229,8 @@ fn name_with_three_search_domains(query: Duration) -> Arc<BrokerName> {
     BrokerName::new("broker:1", move |question| {
         let service = Arc::clone(&service);
         let (names, families) = match question {
-            Question::AllAddresses => (4, 2),
-            Question::SingleQuery => (1, 1),
+            LookupQuestion::AllAddresses => (4, 2),
+            LookupQuestion::SingleQuery => (1, 1),
         };
         Box::pin(async move {
             for _ in 0..names {

@@ -14,7 +14,7 @@ use gate::Direction;
 use serde::Serialize;
 
 use super::links::linked;
-use super::marks::{Standing, percent};
+use super::marks::{Closeness, percent};
 use super::recency::Recency;
 use super::search::FoundBy;
 use super::{FullReport, GroupDirection, GroupReport, Mark};
@@ -39,7 +39,7 @@ pub(crate) struct Attention {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) age_seconds: Option<u64>,
     #[serde(flatten)]
-    pub(crate) largest: Option<Measured>,
+    pub(crate) largest: Option<SizeAndLimit>,
     /// The rule of that limit, or the one that has caused the problems.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) rule: Option<String>,
@@ -88,7 +88,7 @@ pub(crate) enum Severity {
 
 /// The size of a message beside its limit.
 #[derive(Debug, Serialize)]
-pub(crate) struct Measured {
+pub(crate) struct SizeAndLimit {
     pub(super) size: u64,
     limit: u64,
 }
@@ -174,19 +174,19 @@ fn of_sender(full: &FullReport, row: &GroupReport, direction: Direction) -> Vec<
     let (kind, count) = match way.standing {
         _ if !listed.is_empty() => return listed,
         // Other senders have pushed its refusals out of the list.
-        Some(Standing::Over) if counted > 0 && full.unlisted_oversized > 0 => {
+        Some(Closeness::Over) if counted > 0 && full.unlisted_oversized > 0 => {
             match way.denied.map(|denied| denied.hour.messages) {
                 Some(denied @ 1..) => (Concern::Refused, denied),
                 None if !full.report.dry_run => (Concern::Refused, counted),
                 _ => (Concern::DryRun, counted),
             }
         }
-        Some(Standing::Over) if !way.largest_was_over => (Concern::TooLow, 0),
-        Some(Standing::Near) => (Concern::Near, 0),
+        Some(Closeness::Over) if !way.largest_was_over => (Concern::TooLow, 0),
+        Some(Closeness::Near) => (Concern::Near, 0),
         _ => return Vec::new(),
     };
 
-    let largest = Measured {
+    let largest = SizeAndLimit {
         size: way.largest,
         limit: way.traffic.limit,
     };
@@ -274,7 +274,7 @@ fn over_limit(
         let under_rule = messages.clone().filter(|it| it.rule == *rule);
         let has_other_rules = messages.clone().any(|it| it.rule != *rule);
         let largest = under_rule.max_by_key(|it| it.size)?;
-        let largest = Measured {
+        let largest = SizeAndLimit {
             size: largest.size,
             limit: latest.message.limit,
         };
@@ -323,7 +323,7 @@ fn other_marked_rules(full: &FullReport, list: &[Attention]) -> Vec<Attention> {
             Mark::TooLow => Concern::TooLow,
         };
         let size = rule.recent_largest.unwrap_or(rule.largest);
-        let largest = Measured {
+        let largest = SizeAndLimit {
             size,
             limit: rule.limit,
         };
@@ -349,7 +349,7 @@ fn about_size(
     name: &str,
     direction: Direction,
     messages: u64,
-    largest: Measured,
+    largest: SizeAndLimit,
     rule: &str,
 ) -> Attention {
     let (noun, limit) = match (direction, messages) {

@@ -18,7 +18,7 @@ use hyper::{Method, Request, Response, StatusCode};
 use tokio::net::TcpListener;
 
 use crate::sockets::admin::http::{self, found, method_not_allowed, text};
-use crate::tools::live::facts::{Facts, Question};
+use crate::tools::live::facts::{Facts, LiveQuestion};
 use crate::tools::report::collect::Suggestion;
 
 /// Serves the page until the task ends.
@@ -60,7 +60,7 @@ async fn respond<B>(request: &Request<B>, facts: Facts) -> Response<Full<Bytes>>
             };
             found(
                 "application/json",
-                facts.answer(Question::Report(suggestion)).await,
+                facts.answer(LiveQuestion::Report(suggestion)).await,
             )
         }
         _ => text(StatusCode::NOT_FOUND, "not found"),

@@ -11,10 +11,10 @@ use crate::tools::report::timeline::SlotReport;
 use crate::tools::shared::text::printable;
 use crate::tools::top::query::Span;
 use crate::tools::top::tables::timeline::{ago, leader};
-use crate::tools::top::tables::{Scope, byte_rate, message_rate};
+use crate::tools::top::tables::{TableScope, byte_rate, message_rate};
 
 /// The lines that the chart takes of those of a view.
-pub(super) fn height(scope: &Scope<'_>, room: u16) -> u16 {
+pub(super) fn height(scope: &TableScope<'_>, room: u16) -> u16 {
     match room {
         _ if scope.full.timeline.is_none() => 2,
         0..16 => 1,
@@ -23,7 +23,7 @@ pub(super) fn height(scope: &Scope<'_>, room: u16) -> u16 {
 }
 
 pub(super) fn draw(
-    scope: &Scope<'_>,
+    scope: &TableScope<'_>,
     selected: Option<&SlotReport>,
     area: Rect,
     buffer: &mut Buffer,
@@ -104,7 +104,7 @@ pub(super) fn draw(
 }
 
 /// The current rates and the highest bar. Like the bars, they count all clients, even under a filter.
-fn caption(scope: &Scope<'_>, slots: &[SlotReport], width: u16) -> Line<'static> {
+fn caption(scope: &TableScope<'_>, slots: &[SlotReport], width: u16) -> Line<'static> {
     let query = scope.query;
     let measure = scope.query.measure();
     let mut line = Line::default();
@@ -136,7 +136,7 @@ fn caption(scope: &Scope<'_>, slots: &[SlotReport], width: u16) -> Line<'static>
     line
 }
 
-fn load(scope: &Scope<'_>, slot: &SlotReport) -> u64 {
+fn load(scope: &TableScope<'_>, slot: &SlotReport) -> u64 {
     scope
         .query
         .measure()
@@ -144,7 +144,7 @@ fn load(scope: &Scope<'_>, slot: &SlotReport) -> u64 {
 }
 
 /// The rate that decides the scale and the peak.
-fn settled_rate(scope: &Scope<'_>, slot: &SlotReport) -> f64 {
+fn settled_rate(scope: &TableScope<'_>, slot: &SlotReport) -> f64 {
     load(scope, slot) as f64 / slot.seconds.max(MIN_SCALED_SECONDS) as f64
 }
 

@@ -6,7 +6,7 @@ use gate::Direction;
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 
 use super::cursor::Cursor;
-use super::views::{Overlay, Topic, VIEWS, View};
+use super::views::{Overlay, OverlayKind, VIEWS, View};
 use crate::tools::top::query::{Measure, Query, Sort, Span};
 
 #[derive(Debug)]
@@ -101,7 +101,7 @@ impl Controls {
                 self.overlay = self
                     .cursor
                     .is_on_row()
-                    .then(|| Overlay::new(Topic::Details));
+                    .then(|| Overlay::new(OverlayKind::Details));
             }
             KeyCode::Char(key) => self.choose(key),
             _ => {}
@@ -118,11 +118,11 @@ impl Controls {
             '?' if self
                 .overlay
                 .as_ref()
-                .is_some_and(|it| it.topic == Topic::Help) =>
+                .is_some_and(|it| it.topic == OverlayKind::Help) =>
             {
                 self.overlay = None
             }
-            '?' => self.overlay = Some(Overlay::new(Topic::Help)),
+            '?' => self.overlay = Some(Overlay::new(OverlayKind::Help)),
             'p' => self.is_paused = !self.is_paused,
             'h' => self.query.span = Span::Hour,
             'd' => self.query.span = Span::Day,

@@ -16,9 +16,9 @@ use crate::tools::top::columns::{FROM, USERS, VHOST, WHO};
 use crate::tools::top::query::{Measure, Span};
 use crate::tools::top::tables::problems::{SEVERAL, client_names, problem_detail, result};
 use crate::tools::top::tables::timeline::{ago, clock, unattributed};
-use crate::tools::top::tables::{Row, Scope, Subject, bound, byte_rate, message_rate, share};
+use crate::tools::top::tables::{Row, Subject, TableScope, bound, byte_rate, message_rate, share};
 
-pub(super) fn details(sheet: &mut Sheet, scope: &Scope<'_>, row: &Row<'_>) {
+pub(super) fn details(sheet: &mut Sheet, scope: &TableScope<'_>, row: &Row<'_>) {
     let mut details = Details { sheet, scope };
 
     match row.subject {
@@ -54,7 +54,7 @@ pub(super) fn details(sheet: &mut Sheet, scope: &Scope<'_>, row: &Row<'_>) {
 
 struct Details<'a> {
     sheet: &'a mut Sheet,
-    scope: &'a Scope<'a>,
+    scope: &'a TableScope<'a>,
 }
 
 impl Details<'_> {

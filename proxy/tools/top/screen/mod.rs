@@ -33,7 +33,7 @@ use ratatui::widgets::Widget;
 
 use self::controls::Controls;
 use super::filter::Filter;
-use super::tables::{Output, Scope, Tone};
+use super::tables::{Output, TableScope, Tone};
 use crate::tools::report::FullReport;
 
 #[derive(Debug)]
@@ -98,7 +98,7 @@ impl Screen {
             cursor,
             ..
         } = &mut self.controls;
-        let scope = Scope {
+        let scope = TableScope {
             full: &self.report,
             filter: Filter::new(&self.report, &query.filter),
             query,

@@ -13,7 +13,9 @@ use super::help::help;
 use super::sheet::Sheet;
 use crate::tools::report::marks::WITHHELD;
 use crate::tools::report::timeline::SlotReport;
-use crate::tools::top::tables::{Listing, Scope, Subject, limits, problems, timeline, traffic};
+use crate::tools::top::tables::{
+    Listing, Subject, TableScope, limits, problems, timeline, traffic,
+};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum View {
@@ -41,20 +43,20 @@ impl View {
 /// A text that covers the view.
 #[derive(Debug)]
 pub(super) struct Overlay {
-    pub(super) topic: Topic,
+    pub(super) topic: OverlayKind,
     pub(super) first_line: usize,
     /// The lines that were visible.
     pub(super) page: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Topic {
+pub(super) enum OverlayKind {
     Details,
     Help,
 }
 
 impl Overlay {
-    pub(super) fn new(topic: Topic) -> Self {
+    pub(super) fn new(topic: OverlayKind) -> Self {
         Self {
             topic,
             first_line: 0,
@@ -64,7 +66,7 @@ impl Overlay {
 }
 
 pub(super) fn draw(
-    scope: &Scope<'_>,
+    scope: &TableScope<'_>,
     view: View,
     cursor: &mut Cursor,
     area: Rect,
@@ -124,7 +126,7 @@ pub(super) fn draw(
 }
 
 pub(super) fn draw_overlay(
-    scope: &Scope<'_>,
+    scope: &TableScope<'_>,
     view: View,
     overlay: &mut Overlay,
     cursor: &Cursor,
@@ -133,8 +135,8 @@ pub(super) fn draw_overlay(
 ) {
     let mut sheet = Sheet::new(area.width);
     match overlay.topic {
-        Topic::Help => help(&mut sheet, scope.full),
-        Topic::Details => match cursor.find(&listings(scope, view)) {
+        OverlayKind::Help => help(&mut sheet, scope.full),
+        OverlayKind::Details => match cursor.find(&listings(scope, view)) {
             Some((_, row)) => details(&mut sheet, scope, row),
             None => sheet.text("This row is no longer listed."),
         },
@@ -143,7 +145,7 @@ pub(super) fn draw_overlay(
     sheet.draw(&mut overlay.first_line, area, buffer);
 }
 
-fn listings<'a>(scope: &Scope<'a>, view: View) -> Vec<Listing<'a>> {
+fn listings<'a>(scope: &TableScope<'a>, view: View) -> Vec<Listing<'a>> {
     match view {
         View::Overview => {
             let mut all = vec![problems::attention(scope)];
@@ -173,7 +175,7 @@ fn listings<'a>(scope: &Scope<'a>, view: View) -> Vec<Listing<'a>> {
 }
 
 /// The sentences below the tables.
-fn notes(scope: &Scope<'_>, view: View, cursor: &Cursor) -> Vec<String> {
+fn notes(scope: &TableScope<'_>, view: View, cursor: &Cursor) -> Vec<String> {
     let full = scope.full;
 
     match view {
@@ -200,7 +202,7 @@ fn notes(scope: &Scope<'_>, view: View, cursor: &Cursor) -> Vec<String> {
     }
 }
 
-fn draw_busiest(scope: &Scope<'_>, slot: &SlotReport, area: Rect, buffer: &mut Buffer) {
+fn draw_busiest(scope: &TableScope<'_>, slot: &SlotReport, area: Rect, buffer: &mut Buffer) {
     let listings = timeline::busiest(scope, slot);
     let mut grids = Vec::from_iter(listings.iter().map(|it| Grid::new(it, area.height)));
     // The name of a client includes its user, so the users make room for long names.

@@ -2,14 +2,14 @@
 
 use gate::Direction;
 
-use super::{Listing, Row, Scope, Subject, Tone, dated};
+use super::{Listing, Row, Subject, TableScope, Tone, dated};
 use crate::settings::cli::counted;
 use crate::tools::report::RuleReport;
 use crate::tools::shared::text::{age, bytes, count};
 use crate::tools::top::columns::*;
 use crate::tools::top::query::Span;
 
-pub(crate) fn rules<'a>(scope: &Scope<'a>) -> Listing<'a> {
+pub(crate) fn rules<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     let full = scope.full;
     let kept = full
         .rules
@@ -85,7 +85,7 @@ fn over(rule: &RuleReport) -> String {
     }
 }
 
-pub(crate) fn largest<'a>(scope: &Scope<'a>) -> Listing<'a> {
+pub(crate) fn largest<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     let kept = scope
         .filter
         .rows(&scope.full.report.largest, &scope.full.search.largest)
@@ -136,7 +136,7 @@ pub(crate) fn largest<'a>(scope: &Scope<'a>) -> Listing<'a> {
     }
 }
 
-pub(crate) fn other_limits<'a>(scope: &Scope<'a>) -> Listing<'a> {
+pub(crate) fn other_limits<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     let full = scope.full;
     let [sent, received] = full.exact_from;
     let (traffic, exact_from, flag) = match scope.query.direction {

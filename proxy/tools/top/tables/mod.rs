@@ -121,7 +121,7 @@ impl Tone {
 
 /// A report with the operator's choices.
 #[derive(Debug)]
-pub(crate) struct Scope<'a> {
+pub(crate) struct TableScope<'a> {
     pub(super) full: &'a FullReport,
     pub(super) query: &'a Query,
     pub(super) filter: Filter<'a>,
@@ -136,7 +136,7 @@ pub(super) enum Output {
     Once,
 }
 
-impl Scope<'_> {
+impl TableScope<'_> {
     /// Writes a limit. `--once` has no decimal units.
     fn limit(&self, limit: u64) -> String {
         match self.output {

@@ -1,6 +1,6 @@
 //! The tables of what needs attention, of the messages over their limit, and of other problems.
 
-use super::{Listing, Row, Scope, Subject, Tone};
+use super::{Listing, Row, Subject, TableScope, Tone};
 use crate::services::traffic::{Outdated, ProblemReport};
 use crate::tools::report::OversizedReport;
 use crate::tools::report::attention::{Concern, Severity};
@@ -11,7 +11,7 @@ use crate::tools::shared::text::{
 use crate::tools::top::columns::*;
 use crate::tools::top::query::Span;
 
-pub(crate) fn attention<'a>(scope: &Scope<'a>) -> Listing<'a> {
+pub(crate) fn attention<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     let all = &scope.full.attention;
     let rows = Vec::from_iter(scope.filter.attention(all).into_iter().map(|entry| {
         let name = match &entry.who {
@@ -62,7 +62,7 @@ pub(crate) fn attention<'a>(scope: &Scope<'a>) -> Listing<'a> {
     }
 }
 
-pub(crate) fn problems<'a>(scope: &Scope<'a>) -> Listing<'a> {
+pub(crate) fn problems<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     let kept = scope
         .filter
         .rows(&scope.full.problems, &scope.full.search.problems)
@@ -163,7 +163,7 @@ pub(crate) fn problem_detail(problem: &ProblemReport) -> String {
     with_mark(&text, problem.outdated)
 }
 
-pub(crate) fn oversized<'a>(scope: &Scope<'a>) -> Listing<'a> {
+pub(crate) fn oversized<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     let rows = kept_oversized(scope).map(|entry| {
         let message = &entry.message;
         let client = &entry.message.client;
@@ -237,7 +237,7 @@ pub(crate) fn oversized<'a>(scope: &Scope<'a>) -> Listing<'a> {
     }
 }
 
-fn kept_oversized<'a>(scope: &Scope<'a>) -> impl Iterator<Item = &'a OversizedReport> {
+fn kept_oversized<'a>(scope: &TableScope<'a>) -> impl Iterator<Item = &'a OversizedReport> {
     scope
         .full
         .oversized

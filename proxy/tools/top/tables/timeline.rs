@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use gate::Direction;
 
-use super::{Listing, Row, Scope, Subject, Tone, bound, byte_rate, message_rate, time_of_day};
+use super::{Listing, Row, Subject, TableScope, Tone, bound, byte_rate, message_rate, time_of_day};
 use crate::tools::report::marks::NO_USER;
 use crate::tools::report::timeline::{BusyLists, BusyReport, SlotReport};
 use crate::tools::shared::text::count;
@@ -12,7 +12,7 @@ use crate::tools::top::columns::*;
 use crate::tools::top::query::Measure;
 
 /// The slots, the newest first. A filter keeps those that name a match.
-pub(crate) fn slots<'a>(scope: &Scope<'a>) -> Listing<'a> {
+pub(crate) fn slots<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     let query = scope.query;
     let Some(timeline) = &scope.full.timeline else {
         return Listing {
@@ -103,7 +103,7 @@ pub(crate) fn slots<'a>(scope: &Scope<'a>) -> Listing<'a> {
 }
 
 /// The busiest users of a slot, if the site has any, and its busiest clients.
-pub(crate) fn busiest<'a>(scope: &Scope<'a>, slot: &SlotReport) -> Vec<Listing<'a>> {
+pub(crate) fn busiest<'a>(scope: &TableScope<'a>, slot: &SlotReport) -> Vec<Listing<'a>> {
     let measure = scope.query.measure();
     let (_, lists) = slot.way(scope.query.direction);
     let tables = [USER, CLIENT].into_iter().zip(scope.filter.busy(lists));
@@ -206,7 +206,7 @@ pub(crate) fn ago(slot: &SlotReport) -> String {
 }
 
 /// The time of day at which a slot began, in UTC as in the log.
-pub(crate) fn clock(scope: &Scope<'_>, slot: &SlotReport) -> String {
+pub(crate) fn clock(scope: &TableScope<'_>, slot: &SlotReport) -> String {
     time_of_day(
         slot.began_at
             .unwrap_or(scope.seconds_before(slot.age_seconds)),

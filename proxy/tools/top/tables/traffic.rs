@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use gate::Direction;
 
 use super::{
-    Listing, Output, Row, Scope, Subject, Tone, bound, byte_rate, dated, listed, message_rate,
+    Listing, Output, Row, Subject, TableScope, Tone, bound, byte_rate, dated, listed, message_rate,
     share,
 };
 use crate::settings::cli::counted;
@@ -14,15 +14,15 @@ use crate::tools::shared::text::{Heading, bytes, count};
 use crate::tools::top::columns::*;
 use crate::tools::top::query::{Measure, Sort, Span};
 
-pub(crate) fn users<'a>(scope: &Scope<'a>) -> Listing<'a> {
+pub(crate) fn users<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     groups(scope, USER, &scope.filter.groups(&scope.full.by_user))
 }
 
-pub(crate) fn clients<'a>(scope: &Scope<'a>) -> Listing<'a> {
+pub(crate) fn clients<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     groups(scope, CLIENT, &scope.filter.groups(&scope.full.by_client))
 }
 
-fn groups<'a>(scope: &Scope<'a>, heading: Heading, groups: &[&'a GroupReport]) -> Listing<'a> {
+fn groups<'a>(scope: &TableScope<'a>, heading: Heading, groups: &[&'a GroupReport]) -> Listing<'a> {
     let query = scope.query;
     let sort = match query.sort {
         Sort::Now(measure) if scope.full.now.is_none() => measure.pick(Sort::Bytes, Sort::Messages),
@@ -96,7 +96,7 @@ fn groups<'a>(scope: &Scope<'a>, heading: Heading, groups: &[&'a GroupReport]) -
     }
 }
 
-fn total(scope: &Scope<'_>, groups: &[&GroupReport]) -> Option<String> {
+fn total(scope: &TableScope<'_>, groups: &[&GroupReport]) -> Option<String> {
     if scope.filter.is_empty() || groups.is_empty() {
         return None;
     }
@@ -122,7 +122,7 @@ fn total(scope: &Scope<'_>, groups: &[&GroupReport]) -> Option<String> {
 
 /// A row, after the figures by which it is sorted.
 fn group<'a>(
-    scope: &Scope<'a>,
+    scope: &TableScope<'a>,
     heading: Heading,
     group: &'a GroupReport,
     sort: Sort,
@@ -230,7 +230,7 @@ fn group<'a>(
     ([order, forwarded], row)
 }
 
-pub(crate) fn addresses<'a>(scope: &Scope<'a>, sort: Sort) -> Listing<'a> {
+pub(crate) fn addresses<'a>(scope: &TableScope<'a>, sort: Sort) -> Listing<'a> {
     let has_estimates = scope
         .full
         .by_address
@@ -308,7 +308,7 @@ pub(crate) fn addresses<'a>(scope: &Scope<'a>, sort: Sort) -> Listing<'a> {
 
 /// The column by which addresses are sorted, its words in the title, and its figure.
 fn address_order(
-    scope: &Scope<'_>,
+    scope: &TableScope<'_>,
     sort: Sort,
     has_estimates: bool,
 ) -> (Heading, String, fn(&AddressReport) -> u64) {

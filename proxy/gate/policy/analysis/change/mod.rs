@@ -17,7 +17,7 @@ mod partly_known;
 use std::collections::{HashMap, HashSet};
 
 pub use self::partly_known::{HiddenNames, PartlyKnown};
-use self::partly_known::{ListedRule, Match, Matcher};
+use self::partly_known::{ListedRule, Matcher, RuleMatch};
 use super::overlap::extent::{Extent, Members};
 use crate::policy::matcher::clients::DEFAULT_VHOST;
 use crate::policy::matcher::rule_set::RuleId;
@@ -28,8 +28,8 @@ use crate::policy::{AddressSyntax, Glob, GroupName, Limit, Policy, Rule, Selecto
 /// The limits of one direction today and afterwards.
 #[derive(Debug)]
 pub struct Comparison<'a> {
-    now: RuleTable<'a>,
-    then: RuleTable<'a>,
+    now: ChangeTable<'a>,
+    then: ChangeTable<'a>,
     members: Members<'a>,
     /// Whether their common rules have another order. The order decides between rules of equal precedence.
     is_reordered: bool,
@@ -56,7 +56,7 @@ pub enum RuleReach<'a> {
 }
 
 #[derive(Debug)]
-struct RuleTable<'a> {
+struct ChangeTable<'a> {
     policy: &'a Policy,
     /// In their configured order, without those that repeat the selectors of an earlier one.
     rules: Vec<ListedRule<'a>>,
@@ -73,7 +73,8 @@ struct RuleTable<'a> {
 impl<'a> Comparison<'a> {
     /// Each policy comes with its rules of one direction, and after them its default as a rule without selectors.
     pub fn new(now: (&'a Policy, &'a [Rule]), then: (&'a Policy, &'a [Rule])) -> Self {
-        let [mut now, mut then] = [now, then].map(|(policy, rules)| RuleTable::new(policy, rules));
+        let [mut now, mut then] =
+            [now, then].map(|(policy, rules)| ChangeTable::new(policy, rules));
         now.compare_with(&then);
         then.compare_with(&now);
         Self {
@@ -110,7 +111,8 @@ impl<'a> Comparison<'a> {
         for (new, twin) in self.then.rules.iter().zip(&self.then.twins) {
             let limit = new.entry.rule.limit();
             let ceiling = new.entry.ceiling();
-            if ceiling >= largest || afterwards.matches(new) == Match::None || !is_wanted(limit) {
+            if ceiling >= largest || afterwards.matches(new) == RuleMatch::None || !is_wanted(limit)
+            {
                 continue;
             }
 
@@ -145,7 +147,7 @@ impl<'a> Comparison<'a> {
                         };
                     permitted > ceiling
                         && permitted >= smallest
-                        && today.matches(old) != Match::None
+                        && today.matches(old) != RuleMatch::None
                         && self.may_hand_over(old, new, messages)
                         && today.winner_over(old, &self.now.rules).is_none()
                 });
@@ -181,11 +183,11 @@ impl<'a> Comparison<'a> {
                 .then
                 .rules
                 .get(*self.then.by_selectors.get(rule.selectors())?)?;
-            let found = Some(matcher.matches(listed)).filter(|found| *found != Match::None)?;
+            let found = Some(matcher.matches(listed)).filter(|found| *found != RuleMatch::None)?;
             let repeated = (listed.entry.rule != rule).then_some(listed);
             Some(
                 match matcher.winner_over(listed, &self.then.rules).or(repeated) {
-                    Some(winner) if found == Match::All => {
+                    Some(winner) if found == RuleMatch::All => {
                         RuleReach::Outranked(winner.entry.rule.limit())
                     }
                     _ => RuleReach::Possible,
@@ -251,7 +253,7 @@ impl<'a> Comparison<'a> {
     }
 }
 
-impl<'a> RuleTable<'a> {
+impl<'a> ChangeTable<'a> {
     fn new(policy: &'a Policy, all: &'a [Rule]) -> Self {
         let (mut rules, mut by_selectors) = (Vec::new(), HashMap::new());
         for rule in all {

@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 
 use super::super::overlap::extent::{Extent, Members};
-use super::super::overlap::list::Entry;
+use super::super::overlap::list::ListEntry;
 use crate::policy::matcher::clients::KnownClient;
 use crate::policy::matcher::precedence::Precedence;
 use crate::policy::matcher::rule_set::RuleId;
@@ -53,7 +53,7 @@ pub struct PartlyKnown<'a> {
 
 /// How many of the messages a rule matches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Match {
+pub(super) enum RuleMatch {
     None,
     Unknown,
     All,
@@ -62,7 +62,7 @@ pub(super) enum Match {
 /// A rule, or a default as a rule without selectors.
 #[derive(Debug)]
 pub(super) struct ListedRule<'a> {
-    pub(super) entry: Entry<'a>,
+    pub(super) entry: ListEntry<'a>,
     /// Its address alone, in the forms that are needed.
     extent: OnceCell<Box<Extent<'a>>>,
     for_topics: OnceCell<Box<AddressMap<(), Fit>>>,
@@ -79,7 +79,7 @@ pub(super) struct Matcher<'a> {
 impl<'a> ListedRule<'a> {
     pub(super) fn new(id: RuleId, rule: &'a Rule) -> Self {
         Self {
-            entry: Entry::new(id, rule),
+            entry: ListEntry::new(id, rule),
             extent: OnceCell::new(),
             for_topics: OnceCell::new(),
             for_names: OnceCell::new(),
@@ -117,17 +117,17 @@ impl<'a> Matcher<'a> {
         }
     }
 
-    pub(super) fn matches(&self, rule: &ListedRule<'_>) -> Match {
-        let mut found = Match::All;
+    pub(super) fn matches(&self, rule: &ListedRule<'_>) -> RuleMatch {
+        let mut found = RuleMatch::All;
         // The names rank below the address, and are quicker to compare.
         for selector in rule.entry.rule.selectors().iter().rev() {
             found = found.min(match selector {
                 Selector::Address(_) => self.matches_address(rule, selector),
-                _ if self.is_hidden(selector) => Match::Unknown,
-                _ if self.client.matches(selector) => Match::All,
-                _ => Match::None,
+                _ if self.is_hidden(selector) => RuleMatch::Unknown,
+                _ if self.client.matches(selector) => RuleMatch::All,
+                _ => RuleMatch::None,
             });
-            if found == Match::None {
+            if found == RuleMatch::None {
                 break;
             }
         }
@@ -148,7 +148,7 @@ impl<'a> Matcher<'a> {
 
         let covering = list
             .iter()
-            .filter(|rule| rule.entry.extent.best <= own.0 && self.matches(rule) == Match::All);
+            .filter(|rule| rule.entry.extent.best <= own.0 && self.matches(rule) == RuleMatch::All);
         let ranked = covering.map(|rule| {
             (
                 (
@@ -186,17 +186,19 @@ impl<'a> Matcher<'a> {
         ))
     }
 
-    fn matches_address(&self, rule: &ListedRule<'_>, selector: &Selector) -> Match {
+    fn matches_address(&self, rule: &ListedRule<'_>, selector: &Selector) -> RuleMatch {
         let own = || {
             rule.extent
                 .get_or_init(|| Box::new(Extent::new(vec![selector.clone()])))
         };
         match (self.messages.address, &self.addresses) {
-            (Some(address), _) if rule.fit(address, self.messages.syntax).is_some() => Match::All,
-            (Some(_), _) => Match::None,
-            (None, Some(all)) if own().is_apart(all) => Match::None,
-            (None, Some(all)) if own().covers(all, &Members::default()) => Match::All,
-            (None, _) => Match::Unknown,
+            (Some(address), _) if rule.fit(address, self.messages.syntax).is_some() => {
+                RuleMatch::All
+            }
+            (Some(_), _) => RuleMatch::None,
+            (None, Some(all)) if own().is_apart(all) => RuleMatch::None,
+            (None, Some(all)) if own().covers(all, &Members::default()) => RuleMatch::All,
+            (None, _) => RuleMatch::Unknown,
         }
     }
 

@@ -172,7 +172,7 @@ pub(super) fn find_assuming<'a, R: AnyRule, V>(
         .unwrap_or(0);
     let comparisons = MIN_COMPARISONS.max(COMPARISONS_PER_RULE * rules.len());
     let needed = SPARE_LOOKUPS + DEPTHS.len() * syntaxes.len() * rules.len();
-    let mut search = Search {
+    let mut search = ShadowSearch {
         set,
         assumed,
         members: &members,
@@ -189,7 +189,7 @@ pub(super) fn find_assuming<'a, R: AnyRule, V>(
 }
 
 /// The search among the rules of one kind.
-struct Search<'a, V> {
+struct ShadowSearch<'a, V> {
     set: &'a RuleSet<V>,
     assumed: Assumed,
     members: &'a HashMap<&'a GroupName, Vec<&'a Glob>>,
@@ -198,7 +198,7 @@ struct Search<'a, V> {
     lookups: usize,
 }
 
-impl<V> Search<'_, V> {
+impl<V> ShadowSearch<'_, V> {
     /// Why a rule never applies; `None` if it may apply.
     fn shadow<'r>(&mut self, id: RuleId, rules: &'r [impl AnyRule]) -> Option<Shadow<'r>> {
         let rule = rules.get(id.index())?;

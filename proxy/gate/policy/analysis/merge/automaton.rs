@@ -14,7 +14,7 @@ use crate::policy::pattern::spelling::split_key;
 /// The rows of all patterns, one after the other.
 #[derive(Default)]
 pub(super) struct Automaton {
-    tokens: Vec<Token>,
+    tokens: Vec<PatternToken>,
     /// The position of each row's first token.
     rows: Vec<usize>,
 }
@@ -23,7 +23,7 @@ pub(super) struct Automaton {
 pub(super) type Positions = Vec<usize>;
 
 #[derive(Clone, Copy, PartialEq)]
-enum Token {
+enum PatternToken {
     Char(char),
     /// Any number of characters, except for these.
     Run(&'static str),
@@ -66,10 +66,10 @@ impl Automaton {
         });
     }
 
-    fn add(&mut self, row: Vec<Token>) {
+    fn add(&mut self, row: Vec<PatternToken>) {
         self.rows.push(self.tokens.len());
         self.tokens.extend(row);
-        self.tokens.push(Token::End);
+        self.tokens.push(PatternToken::End);
     }
 
     /// The positions after a text.
@@ -81,8 +81,8 @@ impl Automaton {
     /// The positions after one further character.
     pub(super) fn step(&self, positions: &Positions, next: char) -> Positions {
         let moved = positions.iter().filter_map(|&at| match self.token(at) {
-            Token::Char(own) if own == next => Some(at + 1),
-            Token::Run(except) if !except.contains(next) => Some(at),
+            PatternToken::Char(own) if own == next => Some(at + 1),
+            PatternToken::Run(except) if !except.contains(next) => Some(at),
             _ => None,
         });
         self.with_skips(moved.collect())
@@ -91,14 +91,14 @@ impl Automaton {
     /// The characters that some pattern names at these positions. Only separators differ among all others.
     pub(super) fn expected(&self, positions: &Positions) -> impl Iterator<Item = char> {
         positions.iter().filter_map(|&at| match self.token(at) {
-            Token::Char(own) => Some(own),
+            PatternToken::Char(own) => Some(own),
             _ => None,
         })
     }
 
     /// The ends among some positions. They identify the patterns that match.
     pub(super) fn matching(&self, positions: &Positions) -> Positions {
-        let is_end = |&at: &usize| self.token(at) == Token::End;
+        let is_end = |&at: &usize| self.token(at) == PatternToken::End;
         positions.iter().copied().filter(is_end).collect()
     }
 
@@ -107,12 +107,12 @@ impl Automaton {
         let mut all = Vec::new();
         while let Some(at) = open.pop() {
             match self.token(at) {
-                Token::Skip(count) => open.extend([at + 1, at + 1 + count]),
-                Token::Run(_) => {
+                PatternToken::Skip(count) => open.extend([at + 1, at + 1 + count]),
+                PatternToken::Run(_) => {
                     all.push(at);
                     open.push(at + 1);
                 }
-                Token::Char(_) | Token::End => all.push(at),
+                PatternToken::Char(_) | PatternToken::End => all.push(at),
             }
         }
         all.sort_unstable();
@@ -120,29 +120,32 @@ impl Automaton {
         all
     }
 
-    fn token(&self, at: usize) -> Token {
+    fn token(&self, at: usize) -> PatternToken {
         *self.tokens.get(at).expect("each row has an end")
     }
 }
 
 impl Words {
-    fn tokens(&self, text: &str) -> Vec<Token> {
+    fn tokens(&self, text: &str) -> Vec<PatternToken> {
         let mut words = Vec::from_iter(text.split(self.separator));
         words.dedup_by(|one, other| *one == "#" && *other == "#");
-        let (separator, any_words) = (Token::Char(self.separator), Token::Run(self.last_word_ends));
+        let (separator, any_words) = (
+            PatternToken::Char(self.separator),
+            PatternToken::Run(self.last_word_ends),
+        );
         let (mut tokens, mut is_first) = (Vec::new(), true);
         for &word in &words {
             // A `#` may match no word, and then takes one separator along.
             match word {
                 "#" if words.len() == 1 => tokens.push(any_words),
-                "#" if is_first => tokens.extend([Token::Skip(2), any_words, separator]),
-                "#" => tokens.extend([Token::Skip(2), separator, any_words]),
+                "#" if is_first => tokens.extend([PatternToken::Skip(2), any_words, separator]),
+                "#" => tokens.extend([PatternToken::Skip(2), separator, any_words]),
                 _ => {
                     tokens.extend((!is_first).then_some(separator));
                     is_first = false;
                     match word == self.any_word {
-                        true => tokens.push(Token::Run(self.word_ends)),
-                        false => tokens.extend(word.chars().map(Token::Char)),
+                        true => tokens.push(PatternToken::Run(self.word_ends)),
+                        false => tokens.extend(word.chars().map(PatternToken::Char)),
                     }
                 }
             }
@@ -151,21 +154,21 @@ impl Words {
     }
 }
 
-fn glob(text: &str) -> Vec<Token> {
+fn glob(text: &str) -> Vec<PatternToken> {
     let token = |next| match next {
-        '*' => Token::Run(""),
-        other => Token::Char(other),
+        '*' => PatternToken::Run(""),
+        other => PatternToken::Char(other),
     };
     text.chars().map(token).collect()
 }
 
 /// `EXCHANGE/` or `SCHEME://`.
-const ANY_EXCHANGE: [Token; 5] = [
-    Token::Run("/"),
-    Token::Skip(2),
-    Token::Char(':'),
-    Token::Char('/'),
-    Token::Char('/'),
+const ANY_EXCHANGE: [PatternToken; 5] = [
+    PatternToken::Run("/"),
+    PatternToken::Skip(2),
+    PatternToken::Char(':'),
+    PatternToken::Char('/'),
+    PatternToken::Char('/'),
 ];
 const FILTER: Words = Words {
     separator: '/',

@@ -9,7 +9,7 @@ use super::union::UnitedRule;
 use crate::policy::Rule;
 use crate::policy::analysis::inspect::shadows::{self, Shadow};
 use crate::policy::analysis::overlap::extent::Members;
-use crate::policy::analysis::overlap::list::Entry;
+use crate::policy::analysis::overlap::list::ListEntry;
 use crate::policy::internal::all_syntaxes;
 use crate::policy::matcher::rule_set::{RuleId, RuleSet};
 use crate::policy::pattern::Fit;
@@ -22,7 +22,7 @@ pub(super) fn in_order<'a>(
 ) -> Vec<&'a Rule> {
     let mut all = Vec::<&Rule>::new();
     let mut known = HashSet::new();
-    let entry = |rule| Entry::new(RuleId::at(0), rule);
+    let entry = |rule| ListEntry::new(RuleId::at(0), rule);
     let is_pattern = |rule: &&Rule| {
         rule.selectors()
             .iter()

@@ -17,7 +17,7 @@ use std::collections::{HashMap, HashSet};
 
 use super::order::{in_order, without_shadowed};
 use crate::policy::analysis::overlap::extent::{Extent, Members};
-use crate::policy::analysis::overlap::list::{Entry, cover, may_precede, most_permitted};
+use crate::policy::analysis::overlap::list::{ListEntry, cover, may_precede, most_permitted};
 use crate::policy::matcher::rule_set::with_ids;
 use crate::policy::rules::rule::address_of;
 use crate::policy::{ByteSize, Group, Limit, Rule, Selector};
@@ -58,7 +58,7 @@ pub fn united<'a>(lists: &[(&'a [Rule], Option<u64>)], groups: &'a [Group]) -> V
     let mut union = Union::new(&in_order(lists, &members), &members);
     let lists = lists
         .iter()
-        .map(|&(rules, default)| List::new(rules, default, &union.orders));
+        .map(|&(rules, default)| MergedList::new(rules, default, &union.orders));
     let lists = Lists::new(lists.collect(), &union.orders);
     // Sizing a rule can add further ones.
     let mut sized = Vec::new();
@@ -99,14 +99,14 @@ struct Order {
 
 /// The lists that are united.
 struct Lists<'a> {
-    lists: Vec<List<'a>>,
+    lists: Vec<MergedList<'a>>,
     /// The rules of all lists, the largest size first.
     by_size: Vec<Rival<'a>>,
 }
 
 /// One of the lists.
-struct List<'a> {
-    entries: Vec<Entry<'a>>,
+struct MergedList<'a> {
+    entries: Vec<ListEntry<'a>>,
     /// What it permits without a rule; 0 if it leaves that to the other lists.
     default: u64,
     /// The sizes of the rules that overtake no rule of this list in the union. They need no search, which keeps
@@ -116,7 +116,7 @@ struct List<'a> {
 
 /// A rule of a list, with its order in the union.
 struct Rival<'a> {
-    entry: Entry<'a>,
+    entry: ListEntry<'a>,
     /// The index of its list.
     list: usize,
     order: Order,
@@ -127,7 +127,7 @@ struct Stance<'l, 'a> {
     /// Whether the candidate takes no messages from other rules of the list.
     is_undisturbed: bool,
     /// The first rule that matches all these messages.
-    cover: Option<&'l Entry<'a>>,
+    cover: Option<&'l ListEntry<'a>>,
     /// The size that the list permits to all these messages, apart from its rivals.
     permits: u64,
     /// A rival with a smaller size, from which the candidate still takes messages.
@@ -291,11 +291,11 @@ fn surplus<'a>(
 }
 
 impl<'a> Lists<'a> {
-    fn new(lists: Vec<List<'a>>, orders: &HashMap<Vec<Selector>, Order>) -> Self {
+    fn new(lists: Vec<MergedList<'a>>, orders: &HashMap<Vec<Selector>, Order>) -> Self {
         let mut by_size = Vec::new();
         for (index, list) in lists.iter().enumerate() {
             by_size.extend(list.entries.iter().map(|entry| Rival {
-                entry: Entry::new(entry.id, entry.rule),
+                entry: ListEntry::new(entry.id, entry.rule),
                 list: index,
                 order: order_of(entry.rule, orders),
             }));
@@ -315,7 +315,7 @@ impl<'a> Lists<'a> {
     }
 }
 
-impl<'a> List<'a> {
+impl<'a> MergedList<'a> {
     fn new(
         rules: &'a [Rule],
         default: Option<u64>,
@@ -324,7 +324,7 @@ impl<'a> List<'a> {
         let (mut undisturbed, mut seen, mut latest) = (HashMap::new(), HashSet::new(), 0);
         // Of two rules with the same selectors, only the first applies.
         let first = with_ids(rules).filter(|(_, rule)| seen.insert(rule.selectors()));
-        let entries = Vec::from_iter(first.map(|(id, rule)| Entry::new(id, rule)));
+        let entries = Vec::from_iter(first.map(|(id, rule)| ListEntry::new(id, rule)));
         for entry in &entries {
             let line = order_of(entry.rule, orders).line;
             if line >= latest {
@@ -345,7 +345,7 @@ impl<'a> List<'a> {
             Some(_) => None,
             None => cover(&self.entries, &own.extent, members),
         };
-        let covered = cover.map(Entry::ceiling);
+        let covered = cover.map(ListEntry::ceiling);
         Stance {
             is_undisturbed: undisturbed.is_some(),
             cover,

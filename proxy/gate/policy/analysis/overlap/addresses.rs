@@ -12,7 +12,7 @@
 use super::ends::{Ends, WILDCARDS};
 use super::keys::further_keys;
 use super::paths::{AddressKind, Path, key_of, pairs, paths, with_slashes};
-use super::patterns::Shared;
+use super::patterns::SharedNames;
 use crate::policy::{AddressPattern, AddressSyntax};
 
 /// An address pattern in a form that can be compared with others.
@@ -105,7 +105,7 @@ impl Address {
     }
 
     /// The addresses that both patterns match. Of a filter and a glob, the result may match a few more.
-    pub(super) fn shared(&self, other: &Self) -> Shared {
+    pub(super) fn shared(&self, other: &Self) -> SharedNames {
         if self.paths.is_empty() || other.paths.is_empty() {
             return None;
         }

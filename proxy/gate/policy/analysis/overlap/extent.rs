@@ -11,7 +11,7 @@ use std::ops::RangeInclusive;
 use super::addresses::Address;
 use super::ends::Ends;
 use super::keys::further_keys;
-use super::patterns::{Shared, glob_covers, shared_globs, shared_vhosts};
+use super::patterns::{SharedNames, glob_covers, shared_globs, shared_vhosts};
 use crate::policy::matcher::precedence::Precedence;
 use crate::policy::matcher::rule_set::RuleId;
 use crate::policy::pattern::Fit;
@@ -326,7 +326,7 @@ impl<'a> Members<'a> {
         let Some(group) = self.declared(own) else {
             return true;
         };
-        let is_some = |shared: Shared| shared.is_none_or(|it| !it.is_empty());
+        let is_some = |shared: SharedNames| shared.is_none_or(|it| !it.is_empty());
         let has_user = |user| {
             self.of(group)
                 .any(|member| is_some(shared_users(member, user)))
@@ -394,7 +394,7 @@ fn each_with(lists: &[Vec<Selector>], further: &[Selector]) -> Vec<Vec<Selector>
     all.collect()
 }
 
-fn shared_users(one: &Glob, other: &Glob) -> Shared {
+fn shared_users(one: &Glob, other: &Glob) -> SharedNames {
     for (wide, narrow) in [(one, other), (other, one)] {
         if matches_user(wide, narrow.text()) {
             return Some(vec![narrow.text().to_owned()]);
@@ -419,7 +419,10 @@ fn vhost_covers(wide: &VhostPattern, narrow: &VhostPattern) -> bool {
 }
 
 /// The selectors for shared patterns; `None` if one of them is no valid pattern.
-fn parsed(shared: Shared, parse: impl Fn(String) -> Option<Selector>) -> Option<Vec<Selector>> {
+fn parsed(
+    shared: SharedNames,
+    parse: impl Fn(String) -> Option<Selector>,
+) -> Option<Vec<Selector>> {
     shared?.into_iter().map(parse).collect()
 }
 

@@ -11,7 +11,7 @@
 //! With its keepers, the new rule applies only to messages that had no rule before.
 
 use super::extent::{Extent, Members};
-use super::list::{Entry, cover, rivals};
+use super::list::{ListEntry, cover, rivals};
 use crate::policy::matcher::clients::DEFAULT_VHOST;
 use crate::policy::matcher::rule_set::{RuleId, with_ids};
 use crate::policy::pattern::Pattern;
@@ -26,9 +26,9 @@ pub struct RulesInForce<'a> {
 }
 
 /// The search for the keepers of one new rule.
-struct Search<'a> {
+struct KeeperSearch<'a> {
     /// The rules in force that share messages with the new rule.
-    entries: Vec<Entry<'a>>,
+    entries: Vec<ListEntry<'a>>,
     members: &'a Members<'a>,
 }
 
@@ -57,8 +57,8 @@ impl<'a> RulesInForce<'a> {
     pub fn keepers(&self, selectors: &[Selector]) -> Option<Vec<KeeperRule>> {
         let new = Extent::new(selectors);
         // A file may have 100,000 rules, so only those that matter are kept.
-        let entries = || with_ids(self.rules).map(|(id, rule)| Entry::new(id, rule));
-        let overlaps = |entry: &Entry<'_>| new.may_overlap(&entry.extent, &self.members);
+        let entries = || with_ids(self.rules).map(|(id, rule)| ListEntry::new(id, rule));
+        let overlaps = |entry: &ListEntry<'_>| new.may_overlap(&entry.extent, &self.members);
         let outranked = entries()
             .filter(|entry| new.best < entry.extent.worst)
             .filter(overlaps);
@@ -73,7 +73,7 @@ impl<'a> RulesInForce<'a> {
         let related = entries()
             .filter(|entry| rank(entry.rule.selectors()) <= rank(selectors))
             .filter(overlaps);
-        let search = Search {
+        let search = KeeperSearch {
             entries: related.take(MAX_RELATED + 1).collect(),
             members: &self.members,
         };
@@ -106,7 +106,7 @@ impl<'a> RulesInForce<'a> {
     }
 }
 
-impl<'a> Search<'a> {
+impl<'a> KeeperSearch<'a> {
     fn keepers(&self, new: &Extent<'_>) -> Option<Vec<KeeperRule>> {
         let mut keepers = Vec::new();
         self.add_keepers_against(new, None, &mut keepers)?;
@@ -156,8 +156,8 @@ impl<'a> Search<'a> {
     fn add_keepers_against<'s>(
         &'s self,
         added: &Extent<'_>,
-        kept: Option<&Entry<'_>>,
-        keepers: &mut Vec<(Extent<'a>, &'s Entry<'a>)>,
+        kept: Option<&ListEntry<'_>>,
+        keepers: &mut Vec<(Extent<'a>, &'s ListEntry<'a>)>,
     ) -> Option<()> {
         // With the same precedence, a rule in force comes first.
         let outranked = rivals(&self.entries, kept).filter(|rival| added.best < rival.extent.worst);
@@ -191,7 +191,7 @@ impl<'a> Search<'a> {
 
 /// Whether the keepers of two rules are in the order of these rules by themselves. That is so if the rules have
 /// the same kinds of selectors, and `keeper` has added only other kinds to those of `kept`.
-fn keep_their_order(rival: &Entry<'_>, kept: &Entry<'_>, keeper: &Extent<'_>) -> bool {
+fn keep_their_order(rival: &ListEntry<'_>, kept: &ListEntry<'_>, keeper: &Extent<'_>) -> bool {
     let [rival, kept] = [rival, kept].map(|it| it.extent.selectors());
     rival
         .iter()

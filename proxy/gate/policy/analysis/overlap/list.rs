@@ -6,13 +6,13 @@ use crate::policy::matcher::rule_set::RuleId;
 
 /// A rule of the list.
 #[derive(Debug)]
-pub(in crate::policy) struct Entry<'a> {
+pub(in crate::policy) struct ListEntry<'a> {
     pub(in crate::policy) id: RuleId,
     pub(in crate::policy) rule: &'a Rule,
     pub(in crate::policy) extent: Extent<'a>,
 }
 
-impl<'a> Entry<'a> {
+impl<'a> ListEntry<'a> {
     pub(in crate::policy) fn new(id: RuleId, rule: &'a Rule) -> Self {
         let extent = Extent::new(rule.selectors());
         Self { id, rule, extent }
@@ -26,10 +26,10 @@ impl<'a> Entry<'a> {
 
 /// The first rule that matches all messages of an extent. It decides on them, except where a rival does.
 pub(in crate::policy) fn cover<'l, 'a>(
-    list: &'l [Entry<'a>],
+    list: &'l [ListEntry<'a>],
     extent: &Extent<'_>,
     members: &Members<'_>,
-) -> Option<&'l Entry<'a>> {
+) -> Option<&'l ListEntry<'a>> {
     let covering = list.iter().filter(|it| it.extent.covers(extent, members));
     covering.min_by_key(|it| {
         (
@@ -41,7 +41,7 @@ pub(in crate::policy) fn cover<'l, 'a>(
 
 /// The largest size among the rules that cover an extent. A rule that another one always outranks does not count.
 pub(in crate::policy) fn most_permitted(
-    list: &[Entry<'_>],
+    list: &[ListEntry<'_>],
     extent: &Extent<'_>,
     members: &Members<'_>,
 ) -> Option<u64> {
@@ -59,14 +59,14 @@ pub(in crate::policy) fn most_permitted(
 
 /// The rules that may come before a cover.
 pub(super) fn rivals<'l, 'a>(
-    list: &'l [Entry<'a>],
-    cover: Option<&Entry<'_>>,
-) -> impl Iterator<Item = &'l Entry<'a>> {
+    list: &'l [ListEntry<'a>],
+    cover: Option<&ListEntry<'_>>,
+) -> impl Iterator<Item = &'l ListEntry<'a>> {
     list.iter().filter(move |it| may_precede(it, cover))
 }
 
 /// Whether a rule may come before a cover. All rules come before the default.
-pub(in crate::policy) fn may_precede(rule: &Entry<'_>, cover: Option<&Entry<'_>>) -> bool {
+pub(in crate::policy) fn may_precede(rule: &ListEntry<'_>, cover: Option<&ListEntry<'_>>) -> bool {
     cover.is_none_or(|cover| {
         rule.id != cover.id && (&rule.extent.best, rule.id) < (&cover.extent.worst, cover.id)
     })

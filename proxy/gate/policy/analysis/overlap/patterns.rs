@@ -12,7 +12,7 @@ use crate::policy::pattern::Pattern;
 
 /// Patterns that together match all shared names. `None` if the two patterns may share names for which there is
 /// no such list.
-pub(super) type Shared = Option<Vec<String>>;
+pub(super) type SharedNames = Option<Vec<String>>;
 
 /// The topics that two filters share. A level may itself be a binding key, with dots between its words.
 pub(super) fn shared_levels(one: &str, other: &str) -> Option<String> {
@@ -23,7 +23,7 @@ pub(super) fn shared_levels(one: &str, other: &str) -> Option<String> {
 }
 
 /// The vhosts that two patterns share.
-pub(super) fn shared_vhosts(one: &str, other: &str) -> Shared {
+pub(super) fn shared_vhosts(one: &str, other: &str) -> SharedNames {
     if [one, other]
         .iter()
         .any(|it| it.trim_end_matches('#').contains('#'))
@@ -74,7 +74,7 @@ pub(super) fn glob_covers(wide: &str, narrow: &str) -> bool {
 }
 
 /// The names that two globs share.
-pub(super) fn shared_globs(one: &str, other: &str) -> Shared {
+pub(super) fn shared_globs(one: &str, other: &str) -> SharedNames {
     for (wide, narrow) in [(one, other), (other, one)] {
         if glob_covers(wide, narrow) {
             return Some(vec![narrow.to_owned()]);

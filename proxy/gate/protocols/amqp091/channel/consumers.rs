@@ -53,7 +53,7 @@ struct Consumer {
     /// None if the connection had no memory to follow it.
     prefetch: Option<Prefetch>,
     supply: Supply,
-    stage: Stage,
+    stage: ConsumerStage,
 }
 
 /// What a shutdown has to know of a consumer.
@@ -65,7 +65,7 @@ struct Consumer {
 ///     +------stop--------+--> Stopping
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
+enum ConsumerStage {
     Unserved,
     Served,
     Deferred,
@@ -149,7 +149,7 @@ impl Consumers {
     /// Whether one of them may get a job that another consumer returns.
     pub(crate) fn may_get_jobs(&self) -> bool {
         self.running()
-            .any(|it| it.supply != Supply::Other && it.stage != Stage::Deferred)
+            .any(|it| it.supply != Supply::Other && it.stage != ConsumerStage::Deferred)
     }
 
     /// Adds the lasting queue of each consumer, and the one that the channel polls.
@@ -158,7 +158,10 @@ impl Consumers {
             Supply::LastingJobs(queue) => Some(queue),
             Supply::Other => None,
         };
-        let served = self.known.values().filter(|it| it.stage == Stage::Served);
+        let served = self
+            .known
+            .values()
+            .filter(|it| it.stage == ConsumerStage::Served);
         let served = served.filter_map(queue);
         let running = self.running().filter_map(queue);
         queues.served.extend(served.chain(self.polled_queue));
@@ -168,18 +171,21 @@ impl Consumers {
     /// Keeps the consumers running that have had a job of a lasting queue.
     pub(crate) fn defer_cancels(&mut self) {
         for consumer in self.known.values_mut() {
-            if let (Supply::LastingJobs(_), Stage::Served) = (consumer.supply, consumer.stage) {
-                consumer.stage = Stage::Deferred;
+            if let (Supply::LastingJobs(_), ConsumerStage::Served) =
+                (consumer.supply, consumer.stage)
+            {
+                consumer.stage = ConsumerStage::Deferred;
             }
         }
     }
 
     pub(crate) fn allow_cancels(&mut self, is_shared: &mut dyn FnMut(QueueId) -> bool) {
         for consumer in self.known.values_mut() {
-            if let (Supply::LastingJobs(queue), Stage::Deferred) = (consumer.supply, consumer.stage)
+            if let (Supply::LastingJobs(queue), ConsumerStage::Deferred) =
+                (consumer.supply, consumer.stage)
                 && is_shared(queue)
             {
-                consumer.stage = Stage::Served;
+                consumer.stage = ConsumerStage::Served;
             }
         }
     }
@@ -203,9 +209,12 @@ impl Consumers {
     pub(crate) fn stop(&mut self, scope: StopScope, mut cancel: impl FnMut(ConsumerTag<'_>)) {
         for (tag, consumer) in &mut self.known {
             let is_meant = scope == StopScope::All || consumer.supply != Supply::Other;
-            let is_due = matches!(consumer.stage, Stage::Unserved | Stage::Served);
+            let is_due = matches!(
+                consumer.stage,
+                ConsumerStage::Unserved | ConsumerStage::Served
+            );
             if is_meant && is_due && !self.cancelled.contains(tag) {
-                consumer.stage = Stage::Stopping;
+                consumer.stage = ConsumerStage::Stopping;
                 cancel(tag);
             }
         }
@@ -215,7 +224,7 @@ impl Consumers {
     pub(crate) fn is_stopping(&self, tag: ConsumerTag<'_>) -> bool {
         self.known
             .get(tag)
-            .is_some_and(|it| it.stage == Stage::Stopping)
+            .is_some_and(|it| it.stage == ConsumerStage::Stopping)
     }
 
     /// Counts a delivery to a consumer in the transaction with this number.
@@ -245,7 +254,7 @@ impl Consumers {
             queue,
             prefetch,
             supply,
-            stage: Stage::Unserved,
+            stage: ConsumerStage::Unserved,
         };
         match (consume.no_wait, consume.consumer_tag) {
             (false, _) => {
@@ -315,8 +324,8 @@ impl Consumers {
     /// Records a forwarded delivery, and returns whether the broker expects an answer.
     pub(crate) fn serve(&mut self, tag: ConsumerTag<'_>) -> bool {
         let no_ack = self.known.get_mut(tag).is_some_and(|consumer| {
-            if consumer.stage == Stage::Unserved {
-                consumer.stage = Stage::Served;
+            if consumer.stage == ConsumerStage::Unserved {
+                consumer.stage = ConsumerStage::Served;
             }
             consumer.no_ack
         });

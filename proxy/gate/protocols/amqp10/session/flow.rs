@@ -11,7 +11,7 @@ use super::super::presettled::{Settlements, note, outcome};
 use super::super::refuse::OwnFrame;
 use super::super::rewrite::patched;
 use super::super::store::LinkKey;
-use super::super::translate::{Origin, Translator};
+use super::super::translate::{IdOrigin, Translator};
 use super::Session;
 use crate::contract::{Recorder, Side};
 
@@ -165,11 +165,11 @@ impl Session {
         let first = disposition.first;
         let last = disposition.last.unwrap_or(first);
         let (sender, origin) = match disposition.role {
-            Role::Sender => (from, Origin::Sender),
-            Role::Receiver => (from.other(), Origin::Receiver),
+            Role::Sender => (from, IdOrigin::Sender),
+            Role::Receiver => (from.other(), IdOrigin::Receiver),
         };
 
-        if (from, origin) == (Side::Broker, Origin::Receiver) {
+        if (from, origin) == (Side::Broker, IdOrigin::Receiver) {
             if cx.shared.unsettles {
                 let outcome = disposition.state.and_then(outcome);
                 let unsettled = &mut self.deliveries.client.unsettled;

@@ -11,7 +11,7 @@ use super::super::incoming::IncomingTransfer;
 use super::super::presettled::{How, change};
 use super::super::rewrite::{Wanted, front};
 use super::super::store::LinkKey;
-use super::super::transactions::{MAX_FAILED, Request};
+use super::super::transactions::{CoordinatorRequest, MAX_FAILED};
 use super::super::translate::Translator;
 use super::super::{FollowUp, Halt, unexpected};
 use super::Session;
@@ -172,7 +172,7 @@ impl Session {
 
         let is_whole = before.is_none() && incoming.is_last() && incoming.len() <= ceiling;
         let request = match from {
-            Side::Broker => Request::Forward,
+            Side::Broker => CoordinatorRequest::Forward,
             Side::Client if is_whole => cx.shared.transactions.judge(incoming)?,
             Side::Client => cx.shared.transactions.judge_unread(),
         };
@@ -183,9 +183,11 @@ impl Session {
         }
 
         match request {
-            Request::Forward => {}
-            Request::Detach(cause) => return Ok(Some(self.refuse_link(key, incoming, &cause, cx))),
-            Request::RollBack(edit, cause) => {
+            CoordinatorRequest::Forward => {}
+            CoordinatorRequest::Detach(cause) => {
+                return Ok(Some(self.refuse_link(key, incoming, &cause, cx)));
+            }
+            CoordinatorRequest::RollBack(edit, cause) => {
                 let cause = if cx.guard.library_quirks().doubts_rollbacks {
                     cause
                 } else {

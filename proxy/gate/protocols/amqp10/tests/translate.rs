@@ -1,7 +1,7 @@
 //! Delivery-ids that differ between the two sides.
 
 use crate::protocols::amqp10::store::Key;
-use crate::protocols::amqp10::translate::{Origin, Translator};
+use crate::protocols::amqp10::translate::{IdOrigin, Translator};
 
 /// A translator after these deliveries: `true` for a forwarded one, each on its own link.
 fn after(base: u32, deliveries: &[bool]) -> Translator {
@@ -23,7 +23,7 @@ fn after(base: u32, deliveries: &[bool]) -> Translator {
 #[test]
 fn ids_before_the_first_refusal_are_the_same_on_both_sides() {
     let mut translator = after(100, &[false, true]);
-    let runs = translator.disposition(Origin::Receiver, (90, 100), true);
+    let runs = translator.disposition(IdOrigin::Receiver, (90, 100), true);
     assert_eq!(runs, Some(vec![(90, 99), (101, 101)]));
 }
 
@@ -41,7 +41,7 @@ fn only_the_deliveries_of_a_closed_link_are_forgotten() {
     // The link may be resumed, and its index is used again.
     translator.suspend_link(Key(2));
     translator.forget_link(Key(2));
-    let runs = translator.disposition(Origin::Receiver, (0, 3), true);
+    let runs = translator.disposition(IdOrigin::Receiver, (0, 3), true);
     assert_eq!(runs, Some(vec![(0, 0), (2, 2)]));
 }
 
@@ -50,13 +50,13 @@ fn a_disposition_that_settles_nothing_may_have_few_stretches() {
     let all = (0, i32::MAX as u32);
     let most = Translator::MOST_NAMED.limit;
     let mut translator = after(0, &vec![true; most]);
-    let runs = translator.disposition(Origin::Receiver, all, false);
+    let runs = translator.disposition(IdOrigin::Receiver, all, false);
     assert_eq!(runs, Some(vec![(0, most as u32 - 1)]));
     let mut translator = after(0, &vec![true; most + 1]);
-    assert_eq!(translator.disposition(Origin::Receiver, all, false), None);
+    assert_eq!(translator.disposition(IdOrigin::Receiver, all, false), None);
     assert!(
         translator
-            .disposition(Origin::Receiver, all, true)
+            .disposition(IdOrigin::Receiver, all, true)
             .is_some()
     );
 }

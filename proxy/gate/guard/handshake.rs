@@ -8,8 +8,8 @@ use crate::contract::{ControlExcess, Notice, Phase, Recorder, Side, VerdictKind}
 
 /// The handshake of a connection.
 #[derive(Debug, Default)]
-pub(super) struct Admission {
-    state: AdmissionState,
+pub(super) struct HandshakeProgress {
+    state: HandshakeStage,
     /// Bytes of the client that were forwarded during the handshake.
     passed: usize,
     /// Whether the broker has refused the login, or has left without an answer to it.
@@ -24,7 +24,7 @@ pub(super) struct Admission {
 ///         a close, or unreadable bytes
 /// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-enum AdmissionState {
+enum HandshakeStage {
     #[default]
     Unidentified,
     Claimed,
@@ -40,14 +40,14 @@ pub(crate) enum Unadmitted {
     Breach(Breach),
 }
 
-impl Admission {
+impl HandshakeProgress {
     /// Records that the client has sent a name.
     pub(super) fn claim(&mut self) {
-        self.state = self.state.max(AdmissionState::Claimed);
+        self.state = self.state.max(HandshakeStage::Claimed);
     }
 
     pub(super) fn is_accepted(&self) -> bool {
-        self.state == AdmissionState::Accepted
+        self.state == HandshakeStage::Accepted
     }
 }
 
@@ -55,44 +55,44 @@ impl Guard {
     /// Records that the broker has refused the login, for this reason.
     #[cold]
     pub(crate) fn refused_by_broker(&mut self, why: Box<str>) {
-        self.admission.is_refused = true;
+        self.handshake.is_refused = true;
         self.notify(Notice::LoginRefused(why));
     }
 
     /// Records the end of the broker's stream. RabbitMQ refuses some libraries in this way.
     pub(crate) fn broker_left(&mut self) {
-        self.admission.is_refused |= self.admission.state == AdmissionState::Claimed;
+        self.handshake.is_refused |= self.handshake.state == HandshakeStage::Claimed;
     }
 
     /// See [`GateInfo::is_refused`](crate::contract::GateInfo::is_refused).
     pub(super) fn is_refused(&self) -> bool {
-        self.admission.is_refused
+        self.handshake.is_refused
     }
 
     /// Records that the broker has accepted the client.
     pub(crate) fn accept(&mut self) {
-        self.admission.state = AdmissionState::Accepted;
+        self.handshake.state = HandshakeStage::Accepted;
     }
 
     /// Records that no answer of the broker is awaited any more.
     pub(crate) fn end_handshake(&mut self) {
-        self.admission.state = self.admission.state.max(AdmissionState::Ended);
+        self.handshake.state = self.handshake.state.max(HandshakeStage::Ended);
     }
 
     /// The progress of the handshake.
     #[inline]
     pub(crate) fn phase(&self) -> Phase {
-        match self.admission.state {
-            AdmissionState::Unidentified => Phase::Unidentified,
-            AdmissionState::Claimed => Phase::Claimed,
-            AdmissionState::Ended | AdmissionState::Accepted => Phase::Accepted,
+        match self.handshake.state {
+            HandshakeStage::Unidentified => Phase::Unidentified,
+            HandshakeStage::Claimed => Phase::Claimed,
+            HandshakeStage::Ended | HandshakeStage::Accepted => Phase::Accepted,
         }
     }
 
     /// Whether the bytes of a side count towards the ceiling of the handshake.
     #[inline]
     fn is_unaccepted(&self, from: Side) -> bool {
-        self.admission.state < AdmissionState::Ended && from == Side::Client
+        self.handshake.state < HandshakeStage::Ended && from == Side::Client
     }
 
     /// Checks whether a frame may be forwarded before the broker has accepted the client.
@@ -101,7 +101,7 @@ impl Guard {
         if !self.is_unaccepted(from) {
             return Ok(());
         }
-        let total = self.admission.passed.saturating_add(len);
+        let total = self.handshake.passed.saturating_add(len);
         if total > self.max_control_size() && self.limits.is_some() {
             return Err(Unadmitted::Wait);
         }
@@ -114,13 +114,13 @@ impl Guard {
     #[inline]
     pub(crate) fn admitted(&mut self, from: Side, len: usize, recorder: &mut Recorder<'_>) {
         if self.is_unaccepted(from) {
-            let before = self.admission.passed;
-            self.admission.passed = before.saturating_add(len);
+            let before = self.handshake.passed;
+            self.handshake.passed = before.saturating_add(len);
             // The total is reported once. A frame that is too long by itself has its own report.
             if before.max(len) <= self.max_control_size() {
                 observe_control(
                     from,
-                    self.admission.passed,
+                    self.handshake.passed,
                     self.max_control_size(),
                     recorder,
                 );
@@ -130,7 +130,7 @@ impl Guard {
 
     /// Makes all further frames of an identified client wait for the broker's answer.
     pub(crate) fn admit_no_more(&mut self) {
-        self.admission.passed = self.max_control_size();
+        self.handshake.passed = self.max_control_size();
     }
 
     /// `--max-control-size`: the most bytes of a frame that a protocol may wait for.
@@ -144,7 +144,7 @@ impl Guard {
     pub(crate) fn streamed_ceiling(&self, len: usize) -> usize {
         let is_auto = len > self.max_control_size()
             && self.settings.policy.options.has_auto_control_size
-            && self.admission.is_accepted();
+            && self.handshake.is_accepted();
         let limits = self.limits().filter(|_| is_auto);
         let largest = limits.map_or(0, |it| it.largest(Side::Client.direction()).ceiling());
         self.max_control_size()
@@ -177,7 +177,7 @@ impl Guard {
             return Ok(());
         }
         self.check_unreadable(from)?;
-        let may_hide_login = self.checks_login() && !self.admission.is_accepted();
+        let may_hide_login = self.checks_login() && !self.handshake.is_accepted();
         if self.settings.policy.only_observes() && !may_hide_login {
             return Ok(());
         }
