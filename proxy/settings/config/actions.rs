@@ -80,9 +80,10 @@ fn copied_value(selector: &Selector) -> Option<String> {
     let text = selector.to_string();
     let (name, value) = text.rsplit_once('=')?;
 
-    // An attribute of a subject may be a number, as in `user:CN=7`.
+    // An attribute of a subject may be a number, as in `user:CN=7`, and ids can look alike.
     let attribute = name.rsplit([':', '+']).next()?;
-    if SUBJECT_ATTRIBUTES.split(' ').any(|it| it == attribute) {
+    let is_number = value.parse::<u64>().is_ok_and(|number| number > 0);
+    if is_number && attribute.chars().all(char::is_uppercase) {
         return None;
     }
 
@@ -94,5 +95,4 @@ fn copied_value(selector: &Selector) -> Option<String> {
     is_value.then(|| value.to_owned())
 }
 
-const SUBJECT_ATTRIBUTES: &str = "CN C DC GN L O OU SN ST STREET UID postalCode serialNumber";
 pub(super) const DENY: &str = "--deny";

@@ -182,6 +182,8 @@ fn an_ambiguous_value_is_accepted_with_a_warning() {
         ("--deny=user:a=10msg/s", "remove it"),
         ("--deny=user:a=1Mi/s", "remove it"),
         ("--deny=client:DVES_3C71BF=10msg/s", "`=10msg/s` is read"),
+        ("--deny=client:CN=0", "`=0` is read"),
+        ("--deny=client:DVES_3C71BF=5", "`=5` is read"),
         ("--deny=user:BOB=1Mi", "`=1Mi` is read"),
         ("--deny=client:meter7=1h", "no size, rate or duration"),
         ("--deny=client:a=30min,user:b", "`=30min` is read"),
@@ -206,7 +208,7 @@ fn an_ambiguous_value_is_accepted_with_a_warning() {
             "{flag}: {found:?}"
         );
     }
-    let names = "user:CN=7 user:serialNumber=7 client:site=12/dev7 client:YWI= client:v1.2.3";
+    let names = "user:CN=7 client:DEV=42 client:site=12/dev7 client:YWI= client:v1.2.3";
     let names = Vec::from_iter(names.split(' ').map(|name| format!("--deny={name}")));
     let names = warnings(&names.join(" "));
     assert!(!names.concat().contains("peer:"), "{names:?}");
