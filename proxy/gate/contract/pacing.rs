@@ -6,14 +6,14 @@
 use crate::policy::{AddressSyntax, Identity};
 
 /// The names by which rates and connection limits select a client.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct QuotaNames<'a> {
     /// The first is as the client gave them.
     pub identities: Vec<Identity<'a>>,
     /// The names with the token's subject as the user, each with a pool. A token may be forged, so these names share
     /// allowances only within their pool.
     pub by_token: Vec<(Identity<'a>, u64)>,
-    /// The vhost in which the client may yet end up, because its broker may ignore the host name of AMQP 1.0.
+    /// The vhost to which RabbitMQ would still move the client, because it ignores the host name of AMQP 1.0.
     pub later_vhost: Option<&'a str>,
     /// The addresses of the client's protocol.
     pub syntax: AddressSyntax,
@@ -22,15 +22,12 @@ pub struct QuotaNames<'a> {
 }
 
 impl QuotaNames<'_> {
-    /// The same names in [`QuotaNames::later_vhost`].
-    pub fn in_later_vhost(&self) -> Option<Self> {
-        let vhost = Some(self.later_vhost?);
-        let mut moved = self.clone();
-        let by_token = moved.by_token.iter_mut().map(|(who, _)| who);
-        for who in moved.identities.iter_mut().chain(by_token) {
-            who.vhost = vhost;
+    /// Changes the names as RabbitMQ will, when it answers the login.
+    pub fn foresee_rabbitmq(&mut self) {
+        let by_token = self.by_token.iter_mut().map(|(who, _)| who);
+        for who in self.identities.iter_mut().chain(by_token) {
+            who.vhost = self.later_vhost.or(who.vhost);
         }
-        Some(moved)
     }
 }
 

@@ -343,9 +343,7 @@ impl Admission {
                 // its Will, and could replace the living one.
                 if has_waited
                     && self.holds_names()
-                    && let Some(reason) = parts
-                        .directions
-                        .client_left_without_messages(cx, parts.gate)
+                    && let Some(reason) = parts.directions.client_has_given_up(cx, parts.gate)
                 {
                     self.kept.client = None;
                     return Consequence::End(Ending::by(Side::Client, reason));
@@ -400,11 +398,8 @@ impl Admission {
             gate: parts.gate,
             record,
             leniency,
+            is_login: self.holds_names(),
         };
-        // A debt holds only the login. By its second request, a client may have released a backlog itself.
-        if self.holds_names() && leniency != Leniency::Always {
-            request.check_debts()?;
-        }
         request.grant()
     }
 

@@ -20,6 +20,8 @@ pub(super) struct Request<'a> {
     pub(super) gate: &'a dyn RelayGate,
     pub(super) record: &'a ConnectionRecord,
     pub(super) leniency: Leniency,
+    /// Whether the broker has not seen those names yet.
+    pub(super) is_login: bool,
 }
 
 /// The result of a successful request.
@@ -35,25 +37,7 @@ pub(super) struct Grant {
 }
 
 impl Request<'_> {
-    /// Fails while the client, or a loop at its address, has much debt from earlier connections.
-    ///
-    /// RabbitMQ may still move an AMQP 1.0 client to its default vhost, where its debts have arisen. A hold after that
-    /// answer would come too late: the client would have credit, and lose the messages that it sends for it.
-    pub(super) fn check_debts(&self) -> Result<(), Obstacle> {
-        let own = self.names();
-        for names in [&own].into_iter().chain(&own.in_later_vhost()) {
-            for (quota, owner) in self.usage.shares(self.policy, names) {
-                let keys = self.usage.debt_keys(quota, owner, names);
-                if let Some(debt) = self.usage.debts.holding(keys, self.usage.now()) {
-                    let (cause, rule) = (HoldCause::Debt(debt), Arc::clone(&quota.rule));
-                    return Err(Obstacle { cause, rule });
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// The places and the rates for the client's standing. Fails if one of its places is not free.
+    /// The places and the rates for the client's standing. Fails if it has to wait for a debt or a place.
     pub(super) fn grant(&self) -> Result<Grant, Obstacle> {
         let standing = self.gate.info().standing;
         let mut grant = Grant::default();
@@ -65,6 +49,10 @@ impl Request<'_> {
         let shares = self.usage.shares(self.policy, &names);
         if let Some(who) = names.identities.first() {
             self.record_origin(&shares, who);
+        }
+        // A debt holds only the login. By its second request, a client may have released a backlog itself.
+        if self.is_login && self.leniency != Leniency::Always {
+            self.check_debts()?;
         }
 
         // A client whose new connection replaces its old one needs only one place for both.
@@ -99,6 +87,25 @@ impl Request<'_> {
         }
 
         Ok(grant)
+    }
+
+    /// Fails while the client, or a loop at its address, has much debt from earlier connections.
+    fn check_debts(&self) -> Result<(), Obstacle> {
+        // RabbitMQ will move an AMQP 1.0 client to its default vhost, where its debts have arisen. A hold after that
+        // answer would come too late: the client would have credit, and lose the messages that it sends for it.
+        let mut names = self.names();
+        if names.later_vhost.is_some() && self.record.awaits_rabbitmq() {
+            names.foresee_rabbitmq();
+        }
+
+        for (quota, owner) in self.usage.shares(self.policy, &names) {
+            let keys = self.usage.debt_keys(quota, owner, &names);
+            if let Some(debt) = self.usage.debts.holding(keys, self.usage.now()) {
+                let (cause, rule) = (HoldCause::Debt(debt), Arc::clone(&quota.rule));
+                return Err(Obstacle { cause, rule });
+            }
+        }
+        Ok(())
     }
 
     /// Reports if all clients under a default come from the address of this one.

@@ -31,7 +31,7 @@ mod source;
 
 use std::task::{Context, Poll, ready};
 
-use gate::contract::FrameKind;
+use gate::contract::{FrameKind, FrameRole, Outline};
 use gate::internal::{Recorder, RelayGate};
 use gate::{Reason, Side, Step};
 use tokio::task::coop::has_budget_remaining;
@@ -439,19 +439,28 @@ impl<S: Socket> Forwarder<S> {
         self.source.clear()
     }
 
-    /// How a held client has left, if no message follows its login.
+    /// How a held client has left, if its login is all that it wanted to send so far.
+    ///
+    /// Some scripts do not wait for the answer to their login. They publish and leave, or they subscribe for a lasting
+    /// session and disconnect. Those have not given up.
     #[cold]
-    pub(super) fn left_without_messages(
+    pub(super) fn has_given_up(
         &mut self,
         cx: &mut Context<'_>,
         sender: &mut S,
         gate: &dyn RelayGate,
     ) -> Option<Reason> {
         let reason = self.source.find_end(cx, sender)?;
+
         let mut rest = self.source.input();
+        // The login is the first of these. Pings do not count.
+        let mut requests = 0;
         while let Some((len, kind)) = gate.frame_kind(rest) {
-            if kind == FrameKind::Payload {
-                return None;
+            match (kind, gate.outline(rest)) {
+                (FrameKind::Payload, _) => return None,
+                (FrameKind::Close, _) if requests > 1 => return None,
+                (_, Outline::Frame(_, FrameRole::Overtakes)) => {}
+                _ => requests += 1,
             }
             rest = rest.get(len..).unwrap_or_default();
         }

@@ -137,15 +137,15 @@ impl<S: Socket> Directions<S> {
         self.of(side).source().abandon();
     }
 
-    /// See [`Forwarder::left_without_messages`].
-    pub(in crate::relay) fn client_left_without_messages(
+    /// See [`Forwarder::has_given_up`].
+    pub(in crate::relay) fn client_has_given_up(
         &mut self,
         cx: &mut Context<'_>,
         gate: &dyn RelayGate,
     ) -> Option<Reason> {
         let client = self.sockets.client.as_mut()?;
         let forwarder = &mut self.forwarders.client;
-        forwarder.left_without_messages(cx, client, gate)
+        forwarder.has_given_up(cx, client, gate)
     }
 
     /// Whether a part of the client's next frame has arrived.

@@ -51,6 +51,11 @@ impl BrokerEvidence {
         }
     }
 
+    /// Whether the broker that has yet to answer has called itself RabbitMQ to an earlier client.
+    pub(super) fn awaits_rabbitmq(&self, services: &Services) -> bool {
+        matches!(&self.answer, BrokerAnswer::Awaited(leg) if services.brokers.is_rabbitmq(&leg.broker))
+    }
+
     pub(super) fn lacks_answer(&self) -> bool {
         matches!(self.answer, BrokerAnswer::Missing)
     }

@@ -387,6 +387,11 @@ impl ConnectionRecord {
         self.broker.await_answer(leg);
     }
 
+    /// See [`BrokerEvidence::awaits_rabbitmq`].
+    pub(super) fn awaits_rabbitmq(&self) -> bool {
+        self.broker.awaits_rabbitmq(&self.services)
+    }
+
     #[cold]
     fn add_specific_metrics(&mut self, changes: &OwnChanges) {
         self.protocol.add_own(changes);

@@ -71,13 +71,15 @@ async fn after_a_hold_only_the_login_of_a_client_that_is_still_there_reaches_the
     }
 }
 
-/// Some scripts publish and leave without waiting for the answer to their login.
+/// Some scripts publish, or subscribe for a lasting session, and leave without waiting for the answer to their login.
 #[tokio::test(start_paused = true)]
-async fn after_a_hold_the_login_of_a_client_that_has_left_passes_only_with_messages() {
+async fn after_a_hold_the_login_of_a_client_that_has_left_passes_only_with_finished_work() {
     let subscription = mqtt::subscribe(Version::V311, "t");
     let large = mqtt::publish(Version::V311, 0, 0, "t", &[0; 20_000]);
     for (behind, passes) in [
-        ([&subscription[..], &PINGREQ, &DISCONNECT].concat(), false),
+        ([PINGREQ, DISCONNECT].concat(), false),
+        ([&subscription[..], &PINGREQ].concat(), false),
+        ([&subscription[..], &DISCONNECT].concat(), true),
         ([&subscription[..], SMALL, &DISCONNECT].concat(), true),
         ([subscription.repeat(1_000), SMALL.to_vec()].concat(), true),
         (large, true),
@@ -174,6 +176,29 @@ async fn a_refusal_does_not_wait_in_a_dry_run_or_after_its_denial_is_lifted() {
         assert_eq!(start.elapsed(), SECOND, "{script:?}");
         assert_eq!(count(&shared, "would-deny"), 1, "{script:?}");
     }
+}
+
+/// The warning would explain why these logins wait.
+#[tokio::test(start_paused = true)]
+async fn logins_that_a_debt_holds_still_show_that_all_clients_share_one_address() {
+    let shared = with_rules("--rate 10msg/s");
+    for name in ["first", "second"] {
+        Script::Mqtt.burst(&shared, name, 2_000).await;
+    }
+    let mut held = Vec::new();
+    for number in 0..12 {
+        held.push(
+            Script::Mqtt
+                .begin(&shared, &format!("device-{number}"))
+                .await,
+        );
+    }
+    sleep(SECOND).await;
+    assert_eq!(count(&shared, "held"), 12);
+
+    let problems = shared.services.traffic.problems().report();
+    let mut kinds = problems.iter().map(|problem| &problem.kind);
+    assert!(kinds.any(|kind| kind == "clients share one address"));
 }
 
 /// The events of this kind under all rules.

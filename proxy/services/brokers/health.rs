@@ -107,6 +107,12 @@ impl BrokerStates {
         }
     }
 
+    /// See [`BrokerState::is_rabbitmq`].
+    pub(crate) fn is_rabbitmq(&self, broker: &str) -> bool {
+        let states = lock(&self.states);
+        states.get(broker).is_some_and(|state| state.is_rabbitmq)
+    }
+
     /// See [`BrokerState::anonymous_peer`].
     pub(crate) fn accepted_anonymous(&self, broker: &str, peer: IpAddr) {
         if let Some(state) = lock(&self.states).get_mut(broker) {

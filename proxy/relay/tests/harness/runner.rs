@@ -12,7 +12,7 @@ use crate::relay::start::dial::{BrokerConnection, Dial, dial_again};
 use crate::relay::start::first_bytes::start_relay;
 use crate::relay::start::handshake::Handshake;
 use crate::relay::{Relay, establish, run_relay};
-use crate::sockets::upstream::ConnectError;
+use crate::sockets::upstream::{BrokerLeg, ConnectError};
 use crate::transport::Socket;
 
 /// Starts a [`relay`] as a task.
@@ -51,7 +51,11 @@ pub(in crate::relay::tests) async fn relay<S, D>(
     D: Future<Output = Result<S, ConnectError>> + Send,
 {
     let peer = SocketAddr::from((Ipv4Addr::LOCALHOST, 1));
-    let (record, settings) = (shared.new_record(peer), shared.settings());
+    let (mut record, settings) = (shared.new_record(peer), shared.settings());
+    let mut leg = BrokerLeg::default();
+    leg.broker = "broker".into();
+    record.await_answer(Arc::new(leg));
+
     let opening = Opening {
         settings: &settings,
         peer: peer.ip(),

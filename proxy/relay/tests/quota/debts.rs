@@ -59,6 +59,19 @@ async fn a_debt_in_the_default_vhost_of_rabbitmq_holds_the_open_of_a_client_with
     }
 }
 
+/// Other brokers take the host name as the vhost, so a rule for `/` or a default may not apply to their clients.
+#[tokio::test(start_paused = true)]
+async fn a_debt_holds_no_amqp10_client_whose_host_name_exempts_it() {
+    let shared = with_rules("--rate 10msg/s\n--rate vhost:rabbit.example=none");
+    for name in ["first", "second"] {
+        Script::Amqp091.burst(&shared, name, 2_000).await;
+    }
+
+    let start = Instant::now();
+    Script::Amqp10.log_in(&shared, "exempt").await;
+    assert_eq!(start.elapsed(), Duration::ZERO);
+}
+
 #[tokio::test(start_paused = true)]
 async fn the_last_messages_of_delayed_neighbours_make_no_loop_of_one_departure() {
     for script in Script::PROTOCOLS {
