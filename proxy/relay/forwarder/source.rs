@@ -610,7 +610,7 @@ impl Source {
 
     /// What the socket has to receive before `left` more bytes of the stream, or any, can be read.
     pub(super) fn coming(&self, socket: &mut impl Socket, left: u64) -> Coming {
-        if self.handshake.is_some() || self.awaits_permit() || !socket.wakes_at_mark() {
+        if self.handshake.is_some() || self.awaits_permit() {
             return Coming::Unknown;
         }
         // Until its size is fixed, Linux may enlarge the buffer for a mark, and clamp the window to that mark.

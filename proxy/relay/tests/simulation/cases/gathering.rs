@@ -74,6 +74,16 @@ async fn the_mark_never_exceeds_the_rest_of_the_frame() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_socket_that_may_not_wake_at_its_mark_gets_none() {
+    for coming in [LONG, Coming::Flood] {
+        let mut upload = Upload::new();
+        upload.stream = TestStream::new(tokio::io::empty());
+        upload.sleep(coming);
+        assert_eq!(upload.gathering.until(), None, "{coming:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_sender_that_has_stopped_costs_one_wait() {
     let mut upload = Upload::new();
     assert!(upload.waits_for(0, 0).await);
