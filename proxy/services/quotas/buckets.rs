@@ -243,6 +243,24 @@ mod tests {
     }
 
     #[test]
+    fn a_waived_message_does_not_go_on_delaying_a_debtor() {
+        let bucket = Bucket::new(&Quota {
+            kind: gate::policy::QuotaKind::Bytes,
+            selectors: Vec::new(),
+            amount: 1_000,
+            period: Duration::from_secs(1),
+            rule: "".into(),
+        });
+        bucket.charge(0, 10_000_000);
+        let mut debt = super::super::Debt::default();
+        debt.add(5 * SECOND, &bucket, 0);
+        assert_eq!(debt.ready_at(&bucket) / SECOND, 10_004);
+
+        bucket.waive(10_000_000);
+        assert_eq!(debt.ready_at(&bucket) / SECOND, 124);
+    }
+
+    #[test]
     fn a_full_table_shares_one_bucket_until_debts_are_paid() {
         let quota = Quota {
             kind: gate::policy::QuotaKind::Messages,

@@ -94,10 +94,14 @@ impl Debt {
     /// When the client's next message may pass.
     #[inline]
     pub(crate) fn ready_at(self, bucket: &Bucket) -> Nanos {
-        match self.full_at {
-            0 => 0,
-            full_at => bucket.ready_if_full_at(full_at),
+        if self.full_at == 0 {
+            return 0;
         }
+
+        // The debt began where the allowance stood. If another client's huge message has been waived since, that was
+        // much too late.
+        let latest = bucket.full_at().max(self.paid_at).saturating_add(MAX_DEBT);
+        bucket.ready_if_full_at(self.full_at.min(latest))
     }
 
     /// Whether it holds the client's logins. Reconnecting would otherwise be a way around the rate.
