@@ -148,10 +148,19 @@ mod calls {
     pub(crate) fn resend_steadily(socket: &TcpStream) -> io::Result<()> {
         let socket = SockRef::from(socket);
         socket.set_tcp_thin_linear_timeouts(true)?;
-        if socket.tcp_congestion()?.starts_with(b"bbr") {
-            socket.set_tcp_congestion(b"reno")?;
-        }
-        Ok(())
+        let replacement = steady_replacement(&socket.tcp_congestion()?);
+        replacement.map_or(Ok(()), |name| socket.set_tcp_congestion(name))
+    }
+
+    fn steady_replacement(congestion_control: &[u8]) -> Option<&'static [u8]> {
+        congestion_control.starts_with(b"bbr").then_some(b"reno")
+    }
+
+    /// A test with a socket shows this only on a host that uses BBR.
+    #[test]
+    fn only_bbr_is_replaced() {
+        let replacements = [&b"bbr\0"[..], b"bbr2", b"cubic\0"].map(steady_replacement);
+        assert_eq!(replacements, [Some(&b"reno"[..]), Some(b"reno"), None]);
     }
 
     /// Setting the idle time sends a keepalive probe at once. So many may be lost that a short outage ends nothing.
