@@ -112,6 +112,7 @@ impl Dismissal {
         now: Instant,
     ) -> DismissalStep {
         let socket = output.socket;
+        // A reload has denied the client. It gets a moment to read the reason, whatever it is still sending.
         if cause == EndCause::Denial {
             return match self.began + GRACE + 2 * socket.round_trip {
                 due if now < due => DismissalStep::LookAt(due),
@@ -132,7 +133,8 @@ impl Dismissal {
         match self.due_at(cause, socket.round_trip, now) {
             Some(due) if now < due => DismissalStep::LookAt(due),
             Some(_) if has_arrived || self.is_stuck(cause, socket) => DismissalStep::Reset,
-            // No task is woken by an acknowledgement, nor by a reset that follows the broker's close.
+            // The last output is still on its way, or the broker may yet follow its close with a reset. Neither event
+            // wakes the task, so the socket needs another look.
             Some(_) => DismissalStep::LookAt(self.next_look(now)),
             None if cause == EndCause::BrokerClosed => DismissalStep::LookAt(self.next_look(now)),
             None => DismissalStep::AwaitInput,
@@ -141,7 +143,9 @@ impl Dismissal {
 
     /// When the client is to be reset, if it has its last output by then.
     fn due_at(&self, cause: EndCause, round_trip: Duration, now: Instant) -> Option<Instant> {
-        // A subscriber's own acknowledgements may have caused the reset, so a client that sends gets it at its first loss.
+        // The broker has reset the connection, and the client is silent. It gets that reset at once, as it would directly.
+        // A client that sends is spared until it loses a message. It may be a subscriber that is still reading, and whose
+        // own acknowledgements have made the closed broker send the reset.
         if cause == EndCause::BrokerReset && self.last_input.is_none() {
             return Some(now);
         }
@@ -149,8 +153,10 @@ impl Dismissal {
         let losses = self.losses?;
         let grace_end = losses.first + GRACE + 2 * round_trip;
         match cause {
-            // Directly, that message would have caused the reset too.
+            // The broker has gone, and the client has sent a message to it. Without sizegate, the broker's host would
+            // have answered that message with a reset too.
             EndCause::BrokerClosed | EndCause::BrokerReset => Some(losses.first),
+            // The client is uploading, and reads only when it has finished. A reset would destroy the reason before that.
             EndCause::RefusalOfLateReader => None,
             // The first messages may have left with the refused one. A library that reads after each write finds
             // the reason only with a later message, which therefore must not fail.

@@ -218,7 +218,9 @@ impl BrokerEnd {
             return None;
         }
 
-        // Directly, a client that leaves deliveries unread resets its broker. But a backlog has only just been sent.
+        // The client has left with unread deliveries. Without sizegate, its host would reset the broker now, so sizegate
+        // does the same. A delayed client is different: its backlog has only just been forwarded, and a reset would
+        // destroy what the broker has not read of it.
         let is_like_one_socket = closing.is_ended_by_client() && !closing.is_client_behind;
         let may_lose = turn.has_published || look.gate.drop_facts().may_acknowledge;
         if may_lose && !is_like_one_socket {
@@ -277,7 +279,8 @@ impl ClientEnd {
         }
         self.dismissal.input_arrived(look.now);
 
-        // The write that finds the reset drops whatever it carries, even an acknowledgement.
+        // In this turn, a write has found that the broker has reset the connection. Its bytes count as dropped, but may
+        // be a mere acknowledgement. So they are not taken for a lost message.
         let has_found_reset = cause == EndCause::BrokerReset && last_cause != Some(cause);
         if has_dropped && !has_found_reset {
             self.dismissal.message_lost(look.now);

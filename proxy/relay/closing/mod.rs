@@ -7,8 +7,7 @@
 //! A sender takes discarded input for a success, so a peer that loses messages is stopped sooner. An AMQP broker is no
 //! longer read, and the client is reset. `linger` has the times for that.
 //!
-//! The pump and the forwarders report [events](ClosingEvent), and the pump returns when [`Closing::is_over`]. The file
-//! is long because each event is handled in one place.
+//! The pump and the forwarders report [events](ClosingEvent), and the pump returns when [`Closing::is_over`].
 
 mod dismissal;
 mod linger;
@@ -162,7 +161,8 @@ impl Closing {
             }
             ClosingEvent::Exhausted(side, reason) => {
                 self.exhausted(side, reason, gate);
-                // RabbitMQ drops unprocessed messages if a client's stream ends without a close.
+                // The client has left without a close. RabbitMQ would then drop the messages that it has not processed,
+                // so the gate may send a close on the client's behalf.
                 let is_open_client = side == Side::Client && self.stream(side) == StreamState::Open;
                 if is_open_client && gate.client_left() {
                     self.sides.client.stream = StreamState::Parting;
@@ -459,7 +459,8 @@ impl Closing {
             return;
         }
 
-        // Dropped jobs return to their queue, and do so sooner if the broker can complete its close.
+        // All dropped deliveries so far are jobs, which await an acknowledgement. Those are not lost, but return to their
+        // queue. They do so sooner if the broker is read on, and can complete its close.
         if let Some(settled) = facts.settled_deliveries
             && settled == *self.settled_deliveries.get_or_insert(settled)
         {

@@ -17,8 +17,6 @@
 //!     Forward(100,000), input                                  write 16,000
 //!     Forward(84,000), no input                                splice, or read and write, until the step is complete
 //! ```
-//!
-//! Each move needs the source, the core and the sink, which is why the file is long.
 
 pub(super) mod buffers;
 mod claim;

@@ -6,9 +6,9 @@
 //! | splice | for the rest of a large payload | the kernel moves it without a copy |
 //! | peek | at the heads after a large payload | bytes that were read cannot be spliced |
 //! | discard | for the rest of a large refused frame | the kernel drops it without a copy |
-//! | read ahead | while a message waits for a rate | see `read_ahead` |
+//! | read ahead | while a message waits for a rate | see `quota/read_ahead.rs` |
 //!
-//! Splicing, peeking and discarding need plain TCP. All ways share one buffer, which is why the file is long.
+//! Splicing, peeking and discarding need plain TCP.
 
 use std::io::{self, ErrorKind};
 use std::pin::Pin;

@@ -1,8 +1,10 @@
 //! One connection, turn by turn, until it ends.
 //!
 //! A turn runs both directions until neither moves, tells [`Closing`] what has happened, and sets the timers. The
-//! pump never ends a connection by itself: it returns when [`Closing`] is over. Only here do sockets, gate and time
-//! meet, which is why the file is long.
+//! pump never ends a connection by itself: it returns when [`Closing`] is over.
+//!
+//! `directions` has the sockets and their forwarders, and `task` runs the pump. `timers` and `watch` wake it when no socket
+//! would, and `parts` is what it lends to the other folders.
 
 pub(super) mod directions;
 pub(super) mod parts;
@@ -194,7 +196,8 @@ impl<S: Socket> Pump<S> {
             self.report_broker_leaving();
         }
 
-        // The failure of TLS is logged even if it has ended the connection.
+        // An event comes before the end. If the broker has refused TLS, the connection may be over too, and the caller
+        // still has to log that refusal.
         if event.is_ready() || !self.closing.is_over() {
             return event;
         }
@@ -446,7 +449,8 @@ impl<S: Socket> Pump<S> {
         if let Some(ending) = self.gate.ending() {
             self.handle(ClosingEvent::GateEnds(ending));
 
-            // Without this half close, the client would continue to send messages, which are dropped.
+            // The gate has nothing more for the client, but still awaits the broker's answer. The client learns of the
+            // end now, by a half close, because it would otherwise keep sending messages that are dropped.
             let forwarders = self.directions.both();
             if forwarders
                 .iter()
@@ -569,7 +573,8 @@ impl<S: Socket> Pump<S> {
         }
 
         if let Poll::Ready(ending) = handshake.poll(cx) {
-            // A denied client that makes room is no sign of a shortage.
+            // A denied login has been closed to make room. Those are closed first and often, so that is no sign of a
+            // shortage, and is not logged as one.
             if is_denied {
                 return self.handle(ClosingEvent::HandshakeFailed(DENIED));
             }

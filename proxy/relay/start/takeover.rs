@@ -167,7 +167,8 @@ impl Takeover {
             return true;
         }
 
-        // Only its close shows that the broker has read all. Behind stalled deliveries, that close would stay unseen.
+        // The client has closed, and the broker has not yet. Only the broker's close shows that it has read everything,
+        // so the login waits for that. If deliveries are stalled, the close would stay unseen behind them.
         let has_closed = closed_by.is_some() || closing.stream(Side::Client) > StreamState::Open;
         if has_closed && self.is_accepted() && from_broker == Awaited::Input {
             return true;
