@@ -1,18 +1,17 @@
 //! `--deny` stops one client, and no other.
 
-use peers::amqp091::words;
 use serde_json::Value;
 
 use crate::quotas::{counts, messages, named, with_file};
 use crate::support::mqtt::{Connect, PINGREQ, Version};
 use crate::support::{
-    Conversation, From, PROTOCOLS, Peer, amqp10, amqp091, expect_quiet, field, greeting, message,
-    pass, program,
+    Conversation, From, PROTOCOLS, Peer, amqp10, amqp091, expect_quiet, field, greeting_as,
+    message, pass, program,
 };
 
 const AMQP10_CLOSE: u8 = 0x18;
 
-/// The rule for the client of [`greeting`].
+/// The rule for the client of `support::greeting`.
 fn rule(protocol: &str) -> &'static str {
     match protocol {
         "amqp091" => "--deny client:billing",
@@ -22,19 +21,13 @@ fn rule(protocol: &str) -> &'static str {
 
 /// A client with the same user and address as that one.
 fn neighbour(conversation: &Conversation, protocol: &str) -> (Peer, Peer) {
-    let mut steps = greeting(protocol);
-    match protocol {
-        "mqtt" => steps[0].1 = Connect::new(Version::V5, "neighbour").encode(),
-        "amqp10" => steps[2].1 = amqp10::open("neighbour", 16 * 1024),
-        _ => steps[2].1 = amqp091::start_ok("alice", "secret", "neighbour"),
-    }
-    let (client, broker) = conversation.play(&steps);
+    let (client, broker) = conversation.play(&greeting_as(protocol, "neighbour"));
     (client, broker.unwrap())
 }
 
 fn forced_close(rule: &str) -> Vec<u8> {
     let text = format!("CONNECTION_FORCED - no further connection is allowed now, set by {rule}");
-    words::close(320, &text)
+    amqp091::close(320, &text)
 }
 
 fn lines(conversation: &Conversation, message: &str) -> usize {
@@ -61,8 +54,8 @@ fn a_reload_ends_a_denied_connection_and_drops_its_backlog() {
             "mqtt" => broker.expect_eof("no further packet"),
             "amqp091" => {
                 client.expect(forced_close(rule(protocol)), "the reason");
-                amqp091::Frame::expect(&mut broker, (10, 50));
-                broker.send(words::close_ok());
+                amqp091::Frame::expect(&mut broker, amqp091::CLOSE);
+                broker.send(amqp091::close_ok());
             }
             _ => drop(amqp10::Frame::read_until(&mut broker, AMQP10_CLOSE)),
         }
@@ -104,7 +97,7 @@ fn a_denied_login_is_held_and_then_closed() {
         for (mut client, broker, names) in logins {
             if protocol == "amqp091" {
                 client.expect(forced_close(RULE), "the reason");
-                client.send(words::close_ok());
+                client.send(amqp091::close_ok());
             }
             client.expect_eof("no other answer");
             assert!(broker.is_none_or(|mut it| it.read_to_the_end().0 < names.len()));

@@ -2,9 +2,9 @@
 
 use tempfile::NamedTempFile;
 
-use crate::support::mqtt::{Connect, PINGREQ, Version};
+use crate::support::mqtt::{Connect, PINGREQ, PUBACK, Version, ack};
 use crate::support::{
-    Conversation, From, PROTOCOLS, Peer, amqp091, field, greeting, message, pass, program,
+    Conversation, From, PROTOCOLS, Peer, amqp10, amqp091, field, greeting, message, pass, program,
 };
 
 pub(crate) fn counts(conversation: &Conversation, event: &str, count: usize) {
@@ -17,11 +17,11 @@ pub(crate) fn counts(conversation: &Conversation, event: &str, count: usize) {
 }
 
 /// A frame that overtakes waiting messages.
-fn ping(protocol: &str) -> &'static [u8] {
+fn ping(protocol: &str) -> Vec<u8> {
     match protocol {
-        "mqtt" => &PINGREQ,
-        "amqp10" => &[0, 0, 0, 8, 2, 0, 0, 0],
-        _ => &[8, 0, 0, 0, 0, 0, 0, 0xCE],
+        "mqtt" => PINGREQ.to_vec(),
+        "amqp10" => amqp10::EMPTY.to_vec(),
+        _ => amqp091::heartbeat(),
     }
 }
 
@@ -60,7 +60,7 @@ fn messages_over_a_rate_wait_whole_and_in_order_while_pings_overtake() {
             let rule = format!("--rate peer:127.0.0.0/8={rate}");
             reload(&conversation, &rule);
             for ids in [0..3, 3..4, 4..45] {
-                client.send([&messages(protocol, ids), ping(protocol)].concat());
+                client.send([messages(protocol, ids), ping(protocol)].concat());
             }
             broker.expect(messages(protocol, 0..2), "the burst");
             broker.expect(ping(protocol).repeat(3), "the pings");
@@ -84,7 +84,7 @@ fn a_backlog_arrives_after_its_client_has_left_and_at_a_shutdown() {
             broker.expect(&all[0], "the burst");
             client.reset();
             broker.send(if protocol == "mqtt" {
-                &[0x40, 2, 0, 7]
+                ack(PUBACK, 7)
             } else {
                 ping(protocol)
             });
@@ -284,11 +284,11 @@ fn the_debt_of_a_client_that_has_left_holds_its_next_login_and_the_log_names_it(
 fn a_cancel_lets_the_backlog_before_it_pass_as_debt_but_not_twice() {
     let conversation = Conversation::start(&["--rate=peer:127.0.0.1=1msg/1h"]);
     let (mut client, mut broker) = conversation.greeted("amqp091");
-    let cancel = amqp091::frame(1, 1, b"\0\x3C\0\x1E\x01c\0");
+    let cancel = amqp091::cancel(1, "c", false);
     let backlog = [messages("amqp091", 0..3), cancel].concat();
     pass(&mut client, &mut broker, &backlog, "the backlog");
     for _ in 0..2 {
-        client.send([&backlog[..], ping("amqp091")].concat());
+        client.send([&backlog[..], &ping("amqp091")].concat());
         broker.expect(ping("amqp091"), "only the heartbeat");
     }
 }
@@ -344,9 +344,9 @@ fn a_client_that_gets_no_place_is_closed_and_only_amqp091_has_words_for_it() {
         if let ("amqp091", Some(broker)) = (protocol, &mut broker) {
             broker.send(ping(protocol));
             let text = "CONNECTION_FORCED - no further connection is allowed now, set by --connections peer:127.0.0.1=1";
-            let close = peers::amqp091::words::close(320, text);
+            let close = amqp091::close(320, text);
             client.expect(&close, "the close");
-            client.send(peers::amqp091::words::close_ok());
+            client.send(amqp091::close_ok());
         }
         client.expect_eof("no other answer, and no heartbeat");
         assert!(broker.is_none_or(|mut it| it.read_to_the_end().0 < names.len()));

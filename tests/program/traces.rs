@@ -1,8 +1,7 @@
 //! Each loss is in the log and the metrics, and no message is blamed without a cause.
 
-use peers::amqp091::words::*;
-
-use crate::support::{Conversation, LINK, amqp10, amqp091, field, message, mqtt, pass, wait_for};
+use crate::support::amqp091::*;
+use crate::support::{Conversation, LINK, amqp10, field, message, mqtt, pass, wait_for};
 
 #[test]
 fn messages_on_a_closed_channel_or_link_are_counted_and_logged_while_their_sender_stays() {
@@ -51,8 +50,8 @@ fn a_publish_that_has_begun_when_a_delivery_closes_its_channel_is_counted() {
     let result = Message::on(1, 10);
     client.send([heartbeat(), result.publish()].concat());
     broker.expect(heartbeat(), "what has come with the method");
-    broker.send(deliver(101, "c", 1));
-    amqp091::Frame::expect(&mut broker, CHANNEL_CLOSE);
+    broker.send(delivered(101, "c", 1));
+    Frame::expect(&mut broker, CHANNEL_CLOSE);
     client.send(result.content());
     assert_eq!(
         conversation.sidecar.nth_line(DROPPED_LINE, 1)["messages"],

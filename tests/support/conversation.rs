@@ -37,16 +37,24 @@ pub enum From {
 
 /// What the two sides send alternately until the client can send messages.
 pub fn greeting(protocol: &str) -> Vec<(From, Vec<u8>)> {
+    match protocol {
+        "mqtt" | "amqp10" => greeting_as(protocol, "c"),
+        _ => greeting_as(protocol, "billing"),
+    }
+}
+
+/// The same with this client id, container-id or connection name.
+pub fn greeting_as(protocol: &str, name: &str) -> Vec<(From, Vec<u8>)> {
     use amqp10::{HEADER, attach_receiver, attach_sender, begin, flow, open};
     let words = match protocol {
         "mqtt" => vec![
-            Connect::new(Version::V5, "c").encode(),
+            Connect::new(Version::V5, name).encode(),
             Version::V5.connack().to_vec(),
         ],
         "amqp10" => vec![
             HEADER.to_vec(),
             HEADER.to_vec(),
-            open("c", FRAME_MAX),
+            open(name, FRAME_MAX),
             open("b", FRAME_MAX),
             begin(None),
             begin(Some(0)),
@@ -56,7 +64,7 @@ pub fn greeting(protocol: &str) -> Vec<(From, Vec<u8>)> {
         _ => vec![
             amqp091::HEADER.to_vec(),
             amqp091::start(),
-            amqp091::start_ok("alice", "secret", "billing"),
+            amqp091::start_ok("alice", "secret", name),
             amqp091::tune(FRAME_MAX),
             [amqp091::tune_ok(FRAME_MAX), amqp091::open("prod")].concat(),
             amqp091::open_ok(),

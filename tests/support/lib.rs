@@ -30,7 +30,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 pub use certificates::{AsClient, Certificates, HERE, as_server, chain};
 pub use conversation::{
     Conversation, From, LINK, PROTOCOLS, amqp10_client, amqp091_client, expect_quiet, greeting,
-    message,
+    greeting_as, message,
 };
 pub use peer::{FakeBroker, Peer, free_port, pass};
 pub use sidecar::{Metrics, Sidecar, field, program};

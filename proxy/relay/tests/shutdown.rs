@@ -1,6 +1,6 @@
 //! Several workers in one shutdown: no close returns jobs while another connection can get them.
 
-use peers::amqp091::words::*;
+use support::amqp091::*;
 use tokio::time::timeout;
 
 use super::*;
@@ -13,10 +13,10 @@ async fn the_closes_wait_for_the_last_stop_or_for_their_time() {
         (Some(heartbeat()), 2),
     ] {
         let shared = Setting::default().shared();
-        let mut quick = connect(&shared, consume(1, "c", false, true), deliver(10, "c", 1)).await;
+        let mut quick = connect(&shared, consume(1, "c", false, true), delivered(10, "c", 1)).await;
         let mut slow = connect(&shared, consume(1, "c", false, true), heartbeat()).await;
         let polling = connect(&shared, get(1, false), Message::on(1, 10).got(1)).await;
-        let _sender = connect(&shared, publish(10), heartbeat()).await;
+        let _sender = connect(&shared, published(10), heartbeat()).await;
         let begin = Instant::now();
         shared.services.lifecycle.begin_drain(10 * LINGER);
         for (bench, broker) in [&mut quick, &mut slow] {
@@ -52,7 +52,7 @@ async fn a_close_waits_briefly_for_that_of_a_sole_consumer_but_not_for_its_uploa
     for (last_words, expected) in [(heartbeat(), 300), (Message::on(1, 10).publish_head(), 0)] {
         let shared = Setting::default().shared();
         let (mut sole, mut its_broker) =
-            connect(&shared, consume(1, "c", false, true), deliver(10, "c", 1)).await;
+            connect(&shared, consume(1, "c", false, true), delivered(10, "c", 1)).await;
         sole.client.write_all(&last_words).await.unwrap();
         expect(&mut its_broker, &last_words).await;
         let (_other, mut broker) =
@@ -60,7 +60,7 @@ async fn a_close_waits_briefly_for_that_of_a_sole_consumer_but_not_for_its_uploa
         let begin = Instant::now();
         shared.services.lifecycle.begin_drain(10 * LINGER);
         expect(&mut broker, &cancel(1, "c", false)).await;
-        let crossing = [deliver(10, "c", 1), cancel_ok(1, "c")].concat();
+        let crossing = [delivered(10, "c", 1), cancel_ok(1, "c")].concat();
         broker.write_all(&crossing).await.unwrap();
         expect(&mut broker, &close(200, "sizegate is shutting down")).await;
         assert_eq!(begin.elapsed().as_millis(), expected);
@@ -76,7 +76,7 @@ async fn the_only_consumer_of_a_queue_waits_only_a_moment_for_a_worker_that_does
     ] {
         let shared = Setting::default().shared();
         let (_sole, mut its_broker) =
-            connect(&shared, consume(1, "c", false, true), deliver(10, "c", 1)).await;
+            connect(&shared, consume(1, "c", false, true), delivered(10, "c", 1)).await;
         let (_busy, mut broker) = connect(&shared, request, heartbeat()).await;
         let begin = Instant::now();
         shared.services.lifecycle.begin_drain(10 * LINGER);
@@ -95,13 +95,13 @@ async fn the_subscriber_of_an_exclusive_queue_gets_events_after_its_last_acknowl
     let (mut bench, mut broker) = connect(
         &shared,
         [exclusive, subscribe].concat(),
-        deliver(10, "c", 1),
+        delivered(10, "c", 1),
     )
     .await;
     shared.services.lifecycle.begin_drain(10 * LINGER);
     assert!(timeout(LINGER, bench.client.read_u8()).await.is_err());
     for tag in 1..39 {
-        let (done, event) = (ack(1, tag, false), deliver(10, "c", tag + 1));
+        let (done, event) = (ack(1, tag, false), delivered(10, "c", tag + 1));
         log_in(&mut bench.client, async { &mut broker }, &done, &event).await;
     }
 }
@@ -111,9 +111,9 @@ async fn a_sole_consumer_that_also_shares_a_queue_waits_for_the_other_workers() 
     let shared = Setting::default().shared();
     let private = method(1, (60, 20), &[b"\0\0\x03own\x01p\x08\0\0\0\0"]);
     let consumers = [consume(1, "c", false, true), private].concat();
-    let jobs = [deliver(10, "c", 1), deliver(10, "p", 2)].concat();
+    let jobs = [delivered(10, "c", 1), delivered(10, "p", 2)].concat();
     let (_both, mut broker) = connect(&shared, consumers, jobs).await;
-    let _busy = connect(&shared, consume(1, "c", false, true), deliver(10, "c", 1)).await;
+    let _busy = connect(&shared, consume(1, "c", false, true), delivered(10, "c", 1)).await;
     let begin = Instant::now();
     shared.services.lifecycle.begin_drain(10 * LINGER);
     expect(&mut broker, &cancel(1, "c", false)).await;
@@ -125,10 +125,10 @@ async fn a_sole_consumer_that_also_shares_a_queue_waits_for_the_other_workers() 
 /// A client with an open channel that has made this request and got this answer, and the broker's end.
 async fn connect(shared: &Arc<Relay>, request: Vec<u8>, answer: Vec<u8>) -> (Bench, DuplexStream) {
     let bench = Setting::default().join(Arc::clone(shared));
-    let (mut bench, mut broker) = bench.connected(HEADER, &start()).await;
+    let (mut bench, mut broker) = bench.connected(HEADER, &bare_start()).await;
     for (request, answer) in [
-        (start_ok(), tune(0, 0)),
-        ([tune_ok(0, 0), open()].concat(), open_ok()),
+        (start_ok("alice", "secret", "billing"), tune_with(0, 0)),
+        ([tune_ok_with(0, 0), open("prod")].concat(), open_ok()),
         (channel_open(1), channel_open_ok(1)),
         (request, answer),
     ] {

@@ -19,7 +19,7 @@ use socket2::SockRef;
 use wire::mqtt::Version;
 
 use crate::site::{
-    BACKLOG, LIMITS_FILE, PATIENCE, Pair, Sender, Site, Stream, metrics, publish, transfer,
+    BACKLOG, LIMITS_FILE, PATIENCE, Pair, Sender, Site, Stream, metrics, packet_of, transfer,
 };
 
 /// Each device has a rate of its own, and all share one limit of connections, as behind a NAT gateway.
@@ -29,7 +29,7 @@ pub(crate) const LIMITS: &str = "--max-message-size 1Mi\n--limit address:backup/
 pub(crate) fn play(site: &mut Site, count: usize) -> String {
     let bystander = site.log_in(site.dial(0).unwrap(), "bystander").unwrap();
     let mut crowd = Crowd { site, bystander };
-    let (message, all_turns) = (publish(100), TURN * count as u32);
+    let (message, all_turns) = (packet_of(100), TURN * count as u32);
     crowd.step("the devices connect", all_turns, |site| {
         connect(site, count)
     });
@@ -85,7 +85,7 @@ impl Crowd<'_> {
 
 /// Sends a message every 20 ms until the step is over, or until the drain closes the connection.
 fn longest_wait(bystander: &mut Pair, is_over: &AtomicBool) -> Duration {
-    let (message, mut longest) = (publish(100), Duration::ZERO);
+    let (message, mut longest) = (packet_of(100), Duration::ZERO);
     // It blocks, so that its wait costs the others no processor time.
     bystander.broker.set_nonblocking(false).unwrap();
     while !is_over.load(Relaxed) {
@@ -153,9 +153,9 @@ fn reload(site: &mut Site) {
     sleep(Duration::from_secs(5));
     let last = site.fleet.len() - 1;
     let [device, _] = site.fleet[last].ends(Sender::Device);
-    device.write_all(&publish(2_000)).unwrap();
+    device.write_all(&packet_of(2_000)).unwrap();
     // If the large message passed, more bytes than those of the small one would arrive.
-    site.has_failed |= transfer(&mut site.fleet[last..], &publish(100), Sender::Device) != 1;
+    site.has_failed |= transfer(&mut site.fleet[last..], &packet_of(100), Sender::Device) != 1;
 }
 
 fn observe(site: &mut Site) {

@@ -6,20 +6,20 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
-use crate::site::{Pair, Sender, Site, metrics, publish, transfer};
+use crate::site::{Pair, Sender, Site, metrics, packet_of, transfer};
 
 impl Site {
     /// Connects devices until one is rejected. Then all get a message, and then all stall on a larger one.
     pub(crate) fn idle(&mut self, count: usize) -> String {
         let admitted = self.connect(count);
-        let reached = self.send_to_readers(&publish(30_000), Sender::Broker);
+        let reached = self.send_to_readers(&packet_of(30_000), Sender::Broker);
         let stalled = self.stall(Sender::Broker);
         format!("{admitted}; 30 kB reach {reached}; all stall: {stalled}")
     }
 
     pub(crate) fn formerly_fast(&mut self, count: usize) -> String {
         let admitted = self.connect(count);
-        let message = publish(400_000);
+        let message = packet_of(400_000);
         // One after the other, so that each is fast.
         for pair in self.fleet.chunks_mut(1) {
             transfer(pair, &message, Sender::Broker);
@@ -40,7 +40,7 @@ impl Site {
         let widening = count.min(3 * (limit >> 20) / 2);
 
         // In groups, because the emulated machine is too slow for frequent messages to all devices.
-        let message = publish(60_000);
+        let message = packet_of(60_000);
         for group in self.fleet[..widening].chunks_mut(8) {
             for _ in 0..4 {
                 transfer(group, &message, sender);
@@ -93,7 +93,7 @@ impl Site {
         let allowed = self.sizing_rule(self.number("memory.max"));
         let count = count.unwrap_or(allowed);
         let admitted = self.connect(count);
-        let messages = publish(1_000).repeat(200);
+        let messages = packet_of(1_000).repeat(200);
         let reached = self.send_to_readers(&messages, Sender::Device);
         self.has_failed &= count <= allowed;
         format!("{admitted}; the burst of {reached} arrives")
@@ -128,7 +128,7 @@ impl Site {
     fn delays(&mut self) -> String {
         let last = self.fleet.len() - 1;
         let medians = [1_200, 4_000, 30_000, 90_000].map(|size| {
-            let message = publish(size);
+            let message = packet_of(size);
             let mut delays = [(); 5].map(|()| {
                 sleep(Duration::from_millis(300));
                 let began = Instant::now();
@@ -176,7 +176,7 @@ impl Site {
 
     /// One side of each connection sends as much as the sockets take while sizegate gets no CPU. Nobody reads.
     fn stall(&mut self, sender: Sender) -> String {
-        let message = publish(300_000);
+        let message = packet_of(300_000);
         let mut sent = vec![0; self.fleet.len()];
         for signal in [Signal::STOP, Signal::CONT, Signal::CONT] {
             self.signal(signal);

@@ -325,7 +325,7 @@ pub(crate) fn metrics() -> String {
     io::read_to_string(admin).unwrap()
 }
 
-pub(crate) fn publish(size: usize) -> Vec<u8> {
+pub(crate) fn packet_of(size: usize) -> Vec<u8> {
     sized_publish(Version::V311, 0, "t", size)
 }
 

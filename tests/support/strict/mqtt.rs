@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use parsers::Parsed;
 use parsers::mqtt::{PacketType, QoS, Version, fixed_header, publish};
+use wire::mqtt::{ack, packet, sized, text};
 
 use crate::Side::{self, Broker, Client};
 use crate::payload;
@@ -99,13 +100,7 @@ impl Peer {
                 None if self.level == V5 => vec![0],
                 None => Vec::new(),
             };
-            let body = [
-                &string(topic),
-                &Vec::from_iter(id),
-                &properties,
-                &payload[..],
-            ]
-            .concat();
+            let body = [&text(topic), &Vec::from_iter(id), &properties, &payload[..]].concat();
             packet(0x30 | qos << 1, &body)
         };
         let sent = packet_with(if is_known { "" } else { &topic });
@@ -265,33 +260,6 @@ impl Peer {
 fn numbered_payload(number: u32, len: usize) -> Vec<u8> {
     let number = number.to_be_bytes();
     [&number[..], &payload(&number, len)].concat()
-}
-
-/// A packet: the first byte, the remaining length, and the body.
-pub fn packet(first: u8, body: &[u8]) -> Vec<u8> {
-    [&[first], &*sized(body)].concat()
-}
-
-/// A variable byte integer with the length of `body`, and then `body` (MQTT 5.0 §1.5.5).
-pub fn sized(body: &[u8]) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    let mut left = body.len();
-    while left > 127 {
-        bytes.push((left % 128) as u8 | 0x80);
-        left /= 128;
-    }
-    bytes.push(left as u8);
-    bytes.extend_from_slice(body);
-    bytes
-}
-
-pub fn string(text: &str) -> Vec<u8> {
-    [&(text.len() as u16).to_be_bytes(), text.as_bytes()].concat()
-}
-
-/// PUBACK, PUBREC, PUBREL or PUBCOMP without a reason code.
-pub fn ack(first: u8, id: u16) -> Vec<u8> {
-    packet(first, &id.to_be_bytes())
 }
 
 const V5: u8 = 5;

@@ -8,6 +8,8 @@ use std::io::Read;
 pub const HEADER: &[u8] = b"AMQP\x00\x01\x00\x00";
 /// The protocol header of the SASL layer (§5.3.1).
 pub const SASL_HEADER: &[u8] = b"AMQP\x03\x01\x00\x00";
+/// The empty frame, which is a sign of life (§2.4.5).
+pub const EMPTY: &[u8] = &[0, 0, 0, 8, 2, 0, 0, 0];
 
 /// A link.
 #[derive(Clone, Copy, Debug)]

@@ -58,6 +58,11 @@ impl<'a> Connect<'a> {
 
     /// The packet.
     pub fn encode(&self) -> Vec<u8> {
+        self.with_keep_alive(0)
+    }
+
+    /// The packet, but with a Keep Alive.
+    pub fn with_keep_alive(&self, seconds: u16) -> Vec<u8> {
         let (name, level) = match self.version {
             Version::V31 => ("MQIsdp", 3),
             Version::V311 => ("MQTT", 4),
@@ -76,7 +81,7 @@ impl<'a> Connect<'a> {
                 payload.extend(text(value));
             }
         }
-        let head = [&text(name)[..], &[level, flags, 0, 0]].concat();
+        let head = [&text(name)[..], &[level, flags], &seconds.to_be_bytes()].concat();
         packet(0x10, &[&head, self.version.properties(), &payload].concat())
     }
 }
@@ -116,18 +121,20 @@ pub fn subscribe(version: Version, filter: &str) -> Vec<u8> {
 
 /// A packet with this first byte.
 pub fn packet(first: u8, rest: &[u8]) -> Vec<u8> {
-    let mut packet = vec![first];
-    let mut left = rest.len();
-    loop {
-        let more = if left > 0x7F { 0x80 } else { 0 };
-        packet.push((left & 0x7F) as u8 | more);
-        left >>= 7;
-        if left == 0 {
-            break;
-        }
+    [&[first], &*sized(rest)].concat()
+}
+
+/// A variable byte integer with the length of `body`, and then `body` (MQTT 5.0 §1.5.5).
+pub fn sized(body: &[u8]) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    let mut left = body.len();
+    while left > 127 {
+        bytes.push((left % 128) as u8 | 0x80);
+        left /= 128;
     }
-    packet.extend_from_slice(rest);
-    packet
+    bytes.push(left as u8);
+    bytes.extend_from_slice(body);
+    bytes
 }
 
 /// Bytes that differ from one position to the next.

@@ -121,14 +121,14 @@ fn word(side: Side, what: u8, script: &mut Script<'_>, out: &mut Vec<u8>) {
     let channel = Channel(u16::from(what & 1) + 1);
     match (what >> 1, side) {
         (0..6, Side::Client) => {
-            publish(what, channel, script, out);
+            write_publish(what, channel, script, out);
             content(what, channel, script, out);
         }
         (0..6, Side::Broker) => {
             delivery(what, channel, script, out);
             content(what, channel, script, out);
         }
-        (6, Side::Client) => publish(0, channel, script, out),
+        (6, Side::Client) => write_publish(0, channel, script, out),
         (6, Side::Broker) => delivery(0, channel, script, out),
         (7, _) => {
             let size = [u64::from(script.octet()), u64::MAX, 1 << 32][usize::from(what & 1)];
@@ -206,7 +206,7 @@ fn word(side: Side, what: u8, script: &mut Script<'_>, out: &mut Vec<u8>) {
     }
 }
 
-fn publish(what: u8, channel: Channel, script: &mut Script<'_>, out: &mut Vec<u8>) {
+fn write_publish(what: u8, channel: Channel, script: &mut Script<'_>, out: &mut Vec<u8>) {
     let bits = script.octet();
     let publish = Publish {
         exchange: b"a",

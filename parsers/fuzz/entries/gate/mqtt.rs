@@ -105,7 +105,7 @@ fn connack(level: u8, flags: u8, code: u8, out: &mut Vec<u8>) {
 fn word(side: Side, what: u8, script: &mut Script<'_>, out: &mut Vec<u8>) {
     let id = |script: &mut Script<'_>| (script.number() as u16).to_be_bytes();
     match what {
-        0..0x18 => publish(what, script, out),
+        0..0x18 => write_publish(what, script, out),
         // PUBACK, PUBREC, PUBREL or PUBCOMP, with or without a reason code and a reason string.
         0x18..0x24 => {
             let first = [0x40, 0x50, 0x62, 0x70][usize::from(what & 3)];
@@ -133,7 +133,7 @@ fn word(side: Side, what: u8, script: &mut Script<'_>, out: &mut Vec<u8>) {
 }
 
 /// Appends a PUBLISH. `what` determines its QoS and whether it has properties.
-fn publish(what: u8, script: &mut Script<'_>, out: &mut Vec<u8>) {
+fn write_publish(what: u8, script: &mut Script<'_>, out: &mut Vec<u8>) {
     let choice = script.octet();
     let qos = what % 3;
     let dup = if qos > 0 { choice & 0x80 } else { 0 };

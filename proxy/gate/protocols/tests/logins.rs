@@ -196,7 +196,7 @@ fn a_guest_that_leaves_before_its_connack_is_noticed() {
 fn another_frame_in_place_of_the_login_passes_only_without_local_users() {
     let unknown_sasl = b"\0\0\0\x0C\x02\x01\0\0\0\x53\x4F\x45".to_vec();
     for (protocol, input, why) in [
-        ("amqp091", peers::amqp091::words::open(), NoUser),
+        ("amqp091", wire::amqp091::open("prod"), NoUser),
         ("amqp10", unknown_sasl, Unreadable),
     ] {
         refuses(greeted(LOCAL, protocol), &input, why);

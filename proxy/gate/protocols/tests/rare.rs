@@ -79,7 +79,7 @@ fn each_return_code_of_mqtt_3_has_its_meaning_in_the_log() {
 
 #[test]
 fn a_broker_limit_is_queued_once_and_only_sixteen_wait() {
-    use peers::amqp091::words::{channel_open, channel_open_ok, method};
+    use wire::amqp091::{channel_open, channel_open_ok, method};
     let mut gate = greeted(Terms::DEFAULT, "amqp091");
     gate.is_one_turn = true;
     let mut gate = log_in(gate, "amqp091", "alice");

@@ -132,10 +132,7 @@ fn the_hints_of_a_refusal_belong_to_its_index_in_the_latest_meter() {
         assert_eq!(missed, [Some(MissedAnswer::Returned), None]);
     }
     // Only its content type lifts this message over the limit.
-    let (meter, full) = (
-        &mut Meter::default(),
-        peers::amqp091::words::Message::on(1, 100),
-    );
+    let (meter, full) = (&mut Meter::default(), wire::amqp091::Message::on(1, 100));
     let frames = [
         full.publish(),
         full.header_with(b"\x80\0\x04text"),

@@ -1,15 +1,16 @@
 //! The steps of a conversation in each protocol.
 
 use parsers::amqp10::{self, Channel, Open};
-use parsers::amqp091::{self, ConnectionOpen, StartOk, Table, Tune};
+use parsers::amqp091::{StartOk, Table, encode};
+pub(super) use wire::amqp10::{HEADER as AMQP10_HEADER, SASL_HEADER};
+pub(super) use wire::mqtt::packet;
+use wire::{amqp091, mqtt};
 
 use crate::contract::Side::{self, Broker, Client};
 use crate::protocols::tests::support::{Terms, TestGate};
 
 pub(super) const ALL: [&str; 3] = ["mqtt", "amqp091", "amqp10"];
 pub(super) const AMQP: [&str; 2] = ["amqp091", "amqp10"];
-pub(super) const AMQP10_HEADER: &[u8] = b"AMQP\0\x01\0\0";
-pub(super) const SASL_HEADER: &[u8] = b"AMQP\x03\x01\0\0";
 /// A byte that only payloads contain.
 const FILL: u8 = 0xF7;
 
@@ -24,10 +25,10 @@ pub(super) fn written(write: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
 pub(super) fn greeted(terms: Terms, protocol: &str) -> TestGate {
     let mut gate = terms.open(protocol);
     if protocol == "amqp091" {
-        gate.forwards(Client, b"AMQP\0\0\x09\x01");
+        gate.forwards(Client, amqp091::HEADER);
         gate.forwards(
             Broker,
-            written(|out| amqp091::encode::connection_start(out, "PLAIN", "en")),
+            written(|out| encode::connection_start(out, "PLAIN", "en")),
         );
     } else if protocol == "amqp10" {
         gate.forwards(Client, SASL_HEADER);
@@ -50,26 +51,12 @@ pub(super) fn log_in(mut gate: TestGate, protocol: &str, user: &str) -> TestGate
     gate.forwards(Client, login(protocol, user));
     assert_eq!(gate.login_outcome(), None);
     if protocol == "mqtt" {
-        gate.forwards(Broker, b"\x20\x02\0\0");
+        gate.forwards(Broker, mqtt::Version::V311.connack());
     } else if protocol == "amqp091" {
-        let tune = Tune {
-            heartbeat: 12,
-            ..Tune::default()
-        };
-        let open = ConnectionOpen { virtual_host: b"/" };
-        gate.forwards(
-            Broker,
-            written(|out| amqp091::encode::connection_tune(out, &tune)),
-        );
-        gate.forwards(
-            Client,
-            written(|out| amqp091::encode::connection_tune_ok(out, &tune)),
-        );
-        gate.forwards(
-            Client,
-            written(|out| amqp091::encode::connection_open(out, &open)),
-        );
-        gate.forwards(Broker, written(amqp091::encode::connection_open_ok));
+        gate.forwards(Broker, amqp091::tune_with(0, 12));
+        gate.forwards(Client, amqp091::tune_ok_with(0, 12));
+        gate.forwards(Client, amqp091::open("/"));
+        gate.forwards(Broker, amqp091::open_ok());
     } else {
         gate.forwards(Broker, written(|out| amqp10::encode::sasl_outcome(out, 0)));
         let open = Open {
@@ -92,16 +79,8 @@ pub(super) fn login(protocol: &str, user: &str) -> Vec<u8> {
     if protocol != "mqtt" {
         return sasl(protocol, "PLAIN", format!("\0{user}\0secret").as_bytes());
     }
-    let len = (user.len() as u16).to_be_bytes();
-    packet(
-        0x10,
-        &[
-            b"\0\x04MQTT\x04\x82\0\x0C\0\x01c",
-            &len[..],
-            user.as_bytes(),
-        ]
-        .concat(),
-    )
+    let head = b"\0\x04MQTT\x04\x82\0\x0C\0\x01c";
+    packet(0x10, &[&head[..], &mqtt::text(user)].concat())
 }
 
 /// The first message of a SASL mechanism.
@@ -113,7 +92,7 @@ pub(super) fn sasl(protocol: &str, mechanism: &str, response: &[u8]) -> Vec<u8> 
         locale: b"en",
     };
     written(|out| match protocol {
-        "amqp091" => amqp091::encode::connection_start_ok(out, &start_ok),
+        "amqp091" => encode::connection_start_ok(out, &start_ok),
         _ => amqp10::encode::sasl_init(out, mechanism, Some(response), None),
     })
 }
@@ -181,10 +160,9 @@ pub(super) fn prepare(terms: Terms, protocol: &str, from: Side) -> (TestGate, bo
     };
     let frames = match protocol {
         "mqtt" => vec![],
-        // channel.open and open-ok.
         "amqp091" => vec![
-            (Client, on_channel(b"\0\x14\0\x0A\0")),
-            (Broker, on_channel(b"\0\x14\0\x0B\0\0\0\0")),
+            (Client, amqp091::channel_open(1)),
+            (Broker, amqp091::channel_open_ok(1)),
         ],
         // Two begins, two attaches, and a flow with credit for 9 messages.
         _ => vec![
@@ -223,16 +201,16 @@ pub(super) fn ready(terms: Terms, protocol: &str, from: Side) -> TestGate {
 pub(super) fn message(protocol: &str, from: Side, number: u8, len: usize) -> Vec<u8> {
     let payload = vec![FILL; len];
     match protocol {
-        "mqtt" => packet(0x32, &[&[0, 1, b't', 0, number + 1][..], &payload].concat()),
-        "amqp091" => written(|out| {
-            let tag = u64::from(number + 1).to_be_bytes();
-            out.extend(match from {
-                Client => on_channel(b"\0\x3C\0\x28\0\0\0\x01t\0"),
-                Broker => on_channel(&[b"\0\x3C\0\x3C\x01c", &tag[..], b"\0\0\x01t"].concat()),
-            });
-            amqp091::encode::content_header(out, amqp091::Channel(1), len as u64, &[0, 0]);
-            amqp091::encode::body(out, amqp091::Channel(1), &payload);
-        }),
+        "mqtt" => mqtt::publish(mqtt::Version::V311, 1, (number + 1).into(), "t", &payload),
+        "amqp091" => {
+            let mut message = amqp091::Message::on(1, len);
+            message.routing_key = "t";
+            let method = match from {
+                Client => message.publish(),
+                Broker => message.deliver("c", u64::from(number + 1)),
+            };
+            [method, message.header(), amqp091::frame(3, 1, &payload)].concat()
+        }
         _ => {
             let transfer = [
                 0, 0x53, 0x14, 0xC0, 9, 5, 0x43, 0x52, number, 0xA0, 1, number, 0x43, 0x42,
@@ -268,30 +246,20 @@ pub(super) fn is_answered(gate: &mut TestGate, protocol: &str, to: Side) -> bool
 /// The frame with which a client closes its connection.
 pub(super) fn close(protocol: &str) -> Vec<u8> {
     match protocol {
-        "mqtt" => packet(0xE0, b""),
-        "amqp091" => method(b"\0\x0A\0\x32\0\xC8\0\0\0\0\0"),
+        "mqtt" => mqtt::DISCONNECT.to_vec(),
+        "amqp091" => amqp091::close(200, ""),
         _ => frame(b"\0\x53\x18\x45"),
     }
 }
 
 /// An AMQP 0-9-1 method on channel 1.
 pub(super) fn on_channel(payload: &[u8]) -> Vec<u8> {
-    let mut frame = method(payload);
-    frame[2] = 1;
-    frame
-}
-
-/// An MQTT packet.
-pub(super) fn packet(first: u8, rest: &[u8]) -> Vec<u8> {
-    match rest.len() {
-        len @ ..128 => [&[first, len as u8], rest].concat(),
-        len => [&[first, len as u8 | 0x80, (len >> 7) as u8], rest].concat(),
-    }
+    amqp091::frame(1, 1, payload)
 }
 
 /// An AMQP 0-9-1 method on channel 0.
 pub(super) fn method(payload: &[u8]) -> Vec<u8> {
-    peers::amqp091::words::frame(1, 0, payload)
+    amqp091::frame(1, 0, payload)
 }
 
 /// An AMQP 1.0 frame on channel 0.

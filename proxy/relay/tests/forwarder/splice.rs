@@ -2,6 +2,7 @@
 
 use std::net::Ipv4Addr;
 
+use support::mqtt::{self, DISCONNECT, Version};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::yield_now;
 
@@ -41,20 +42,9 @@ async fn pair() -> (TcpStream, TcpStream) {
 }
 
 /// A PUBLISH of QoS 0 to "t". Each byte of its payload differs from the next one.
-fn publish(payload_len: usize) -> Vec<u8> {
-    let mut packet = vec![0x30];
-    let mut remaining = payload_len + 3;
-    loop {
-        let digit = (remaining % 128) as u8;
-        remaining /= 128;
-        packet.push(digit | if remaining > 0 { 0x80 } else { 0 });
-        if remaining == 0 {
-            break;
-        }
-    }
-    packet.extend([0, 1, b't']);
-    packet.extend((0..payload_len).map(|at| (at ^ (at >> 8) ^ payload_len) as u8));
-    packet
+fn message(len: usize) -> Vec<u8> {
+    let payload = Vec::from_iter((0..len).map(|at| (at ^ (at >> 8) ^ len) as u8));
+    mqtt::publish(Version::V311, 0, 0, "t", &payload)
 }
 
 /// Large messages with small ones in between.
@@ -75,7 +65,7 @@ fn traffic() -> Vec<u8> {
     rounds
         .chain(small)
         .chain([2 << 20])
-        .flat_map(publish)
+        .flat_map(message)
         .collect()
 }
 
@@ -106,8 +96,8 @@ async fn large_payloads_arrive_unchanged_and_are_mostly_spliced() {
         cross(&mut sockets, &bytes, piece).await;
         let share = (moved() - before) as f64 / bytes.len() as f64;
         assert!(share > 0.5, "{share} of all, in pieces of {piece}");
-        sockets.client.write_all(&[0xE0, 0]).await.unwrap();
-        expect(&mut sockets.broker, &[0xE0, 0]).await;
+        sockets.client.write_all(&DISCONNECT).await.unwrap();
+        expect(&mut sockets.broker, &DISCONNECT).await;
         assert_eq!(lent(), 0, "no pipe is held while nothing is under way");
     }
 }
@@ -119,7 +109,7 @@ async fn a_widened_connection_splices_again_after_small_messages() {
     let mut before = 0;
     for size in [[30_000; 6], [10; 6], [30_000; 6]].concat() {
         before = moved();
-        cross(&mut sockets, &publish(size), usize::MAX).await;
+        cross(&mut sockets, &message(size), usize::MAX).await;
     }
     assert!(moved() - before > 20_000);
 }
@@ -131,12 +121,12 @@ async fn a_fleet_beyond_the_sizing_rule_copies_30_kb_even_after_a_spliced_downlo
         let (memory, _) = crate::services::memory::tests::TestGauge::memory();
         let clients = Arc::clone(memory.clients());
         let mut sockets = RelaySockets::within(memory).await;
-        cross(&mut sockets, &publish(300_000), usize::MAX).await;
+        cross(&mut sockets, &message(300_000), usize::MAX).await;
         clients.store(fleet, Relaxed);
         let mut before = 0;
         for _ in 0..6 {
             before = moved();
-            cross(&mut sockets, &publish(30_000), usize::MAX).await;
+            cross(&mut sockets, &message(30_000), usize::MAX).await;
         }
         assert_eq!(moved() > before, is_spliced, "{fleet} clients");
     }
@@ -145,7 +135,7 @@ async fn a_fleet_beyond_the_sizing_rule_copies_30_kb_even_after_a_spliced_downlo
 #[tokio::test]
 async fn small_messages_are_not_spliced() {
     let mut sockets = RelaySockets::connected().await;
-    let bytes: Vec<u8> = (0..5_000).flat_map(|_| publish(200)).collect();
+    let bytes: Vec<u8> = (0..5_000).flat_map(|_| message(200)).collect();
     cross(&mut sockets, &bytes, bytes.len()).await;
     assert_eq!(moved(), 0);
 }

@@ -1,5 +1,6 @@
 //! What a connection does in one turn, and what it leaves to others.
 
+use support::mqtt::{Version, sized_publish};
 use tokio::task::yield_now;
 
 use crate::relay::tests::harness::protocols::TestProtocol;
@@ -40,7 +41,7 @@ async fn many_tiny_frames_do_not_block_other_clients() {
 #[tokio::test(start_paused = true)]
 async fn frames_that_were_read_together_are_written_together() {
     let (mut bench, mut broker) = Setting::default().connected(CONNECT_V5, CONNACK_V5).await;
-    let refused = [b"\x30\xE5\x07\0\x01t", &[0; LARGE_LEN - 6][..]].concat();
+    let refused = sized_publish(Version::V311, 0, "t", LARGE_LEN);
     simulation::WRITES.set(0);
     bench
         .client

@@ -1,9 +1,7 @@
 //! Sample bytes of each protocol for tests of the relay.
 
-use parsers::amqp10::{Close, Open, encode as v10};
-use parsers::amqp091::{
-    Channel, ConnectionOpen, Publish, StartOk, Table, Tune, Version, encode as v091,
-};
+use parsers::amqp10::{Close, encode};
+use support::{amqp10, amqp091};
 
 use crate::relay::tests::*;
 
@@ -47,80 +45,44 @@ impl TestProtocol {
     }
 
     fn amqp10() -> Self {
-        let open = Open {
-            container_id: "c",
-            hostname: None,
-            max_frame_size: 4_096,
-            channel_max: parsers::amqp10::Channel(16),
-            idle_time_out: None,
-        };
-        let open = written(|out| v10::open(out, &open));
+        // The broker must get this close in the very spelling that sizegate chooses.
+        let mut close = Vec::new();
+        encode::close(&mut close, &Close { error: None });
         Self {
             protocol: "amqp10",
             greeting: vec![
-                (Side::Client, b"AMQP\0\x01\0\0".to_vec()),
-                (Side::Broker, b"AMQP\0\x01\0\0".to_vec()),
-                (Side::Client, open.clone()),
-                (Side::Broker, open),
+                (Side::Client, amqp10::HEADER.to_vec()),
+                (Side::Broker, amqp10::HEADER.to_vec()),
+                (Side::Client, amqp10::open("c", 4_096)),
+                (Side::Broker, amqp10::open("c", 4_096)),
             ],
-            traffic: written(v10::empty_frame),
+            traffic: amqp10::EMPTY.to_vec(),
             refused: Vec::new(),
-            close: [(); 2].map(|()| written(|out| v10::close(out, &Close { error: None }))),
+            close: [close.clone(), close],
         }
     }
 
     pub(in crate::relay::tests) fn amqp091() -> Self {
-        let start_ok = StartOk {
-            client_properties: Table(b""),
-            mechanism: b"PLAIN",
-            response: b"\0alice\0secret",
-            locale: b"en_US",
-        };
-        let tune = Tune {
-            channel_max: 16,
-            frame_max: 4_096,
-            heartbeat: 0,
-        };
-        let open = ConnectionOpen {
-            virtual_host: b"prod",
-        };
-        let publish = Publish {
-            exchange: b"",
-            routing_key: b"t",
-            mandatory: true,
-            immediate: false,
-        };
-        let leaving = parsers::amqp091::Close {
-            reply_code: 200,
-            reply_text: b"The client has left",
-            failed: (0, 0),
-        };
-        let version = Version::default();
-        let channel = Channel(1);
-        let client = |write: &dyn Fn(&mut Vec<u8>)| (Side::Client, written(write));
-        let broker = |write: &dyn Fn(&mut Vec<u8>)| (Side::Broker, written(write));
+        let login = amqp091::start_ok_with(b"", "PLAIN", b"\0alice\0secret");
+        let mandatory_publish = amqp091::method(1, (60, 40), &[b"\0\0\0\x01t\x01"]);
         Self {
             protocol: "amqp091",
             greeting: vec![
-                (Side::Client, b"AMQP\0\0\x09\x01".to_vec()),
-                broker(&|out| v091::connection_start(out, "PLAIN", "en_US")),
-                client(&|out| v091::connection_start_ok(out, &start_ok)),
-                broker(&|out| v091::connection_tune(out, &tune)),
-                client(&|out| v091::connection_tune_ok(out, &tune)),
-                client(&|out| v091::connection_open(out, &open)),
-                broker(&v091::connection_open_ok),
-                client(&|out| v091::channel_open(out, channel)),
-                broker(&|out| v091::channel_open_ok(out, channel)),
+                (Side::Client, amqp091::HEADER.to_vec()),
+                (Side::Broker, amqp091::bare_start()),
+                (Side::Client, login),
+                (Side::Broker, amqp091::tune(4_096)),
+                (Side::Client, amqp091::tune_ok(4_096)),
+                (Side::Client, amqp091::open("prod")),
+                (Side::Broker, amqp091::open_ok()),
+                (Side::Client, amqp091::channel_open(1)),
+                (Side::Broker, amqp091::channel_open_ok(1)),
             ],
-            traffic: written(v091::heartbeat),
-            refused: written(|out| {
-                v091::basic_publish(out, channel, &publish);
-                v091::content_header(out, channel, 600, b"\0\0");
-                v091::body(out, channel, &[b'b'; 600]);
-            }),
+            traffic: amqp091::heartbeat(),
+            refused: [mandatory_publish, amqp091::Message::on(1, 600).content()].concat(),
             close: [
-                written(|out| v091::connection_close(out, version, &leaving)),
-                written(|out| v091::connection_close_ok(out, version)),
+                amqp091::close(200, "The client has left"),
+                amqp091::close_ok(),
             ],
         }
     }
@@ -147,10 +109,4 @@ impl TestProtocol {
         }
         (bench, broker.unwrap())
     }
-}
-
-fn written(write: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    write(&mut bytes);
-    bytes
 }

@@ -66,7 +66,7 @@ impl Script {
     ) -> (Bench, DuplexStream, Vec<u8>) {
         let (mut steps, ..) = self.greeting(name);
         steps.truncate(3);
-        let mut refusal = peers::amqp091::words::close(403, "ACCESS_REFUSED");
+        let mut refusal = amqp091::close(403, "ACCESS_REFUSED");
         if self != Self::Amqp091 {
             steps[0].1 = amqp10::SASL_HEADER.to_vec();
             steps[1].1 = [amqp10::SASL_HEADER, &amqp10::sasl_mechanisms()].concat();
@@ -128,9 +128,8 @@ impl Script {
             return (Vec::new(), connect, connack);
         }
         if self == Self::Amqp091 {
-            let mut before = support::greeting("amqp091");
+            let mut before = support::greeting_as("amqp091", name);
             let after = before.split_off(5);
-            before[2].1 = amqp091::start_ok("alice", "secret", name);
             before[4].1 = amqp091::tune_ok(16 << 10);
             return (before, amqp091::open("prod"), after);
         }

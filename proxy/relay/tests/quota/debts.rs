@@ -1,6 +1,6 @@
 //! Who pays for a backlog that has passed at once. All clients here share one rate, one user and one address.
 
-use peers::amqp091::words;
+use support::amqp091;
 use tokio::task::JoinSet;
 
 use crate::relay::tests::harness::script::{Client, SECOND, Script, cases, with_rules};
@@ -63,6 +63,10 @@ async fn a_debt_in_the_default_vhost_of_rabbitmq_holds_the_open_of_a_client_with
 #[tokio::test(start_paused = true)]
 async fn a_debt_holds_no_amqp10_client_whose_host_name_exempts_it() {
     let shared = with_rules("--rate 10msg/s\n--rate vhost:rabbit.example=none");
+    // Another broker has replaced RabbitMQ at this address.
+    for script in [Script::RabbitMq, Script::Amqp10] {
+        script.log_in(&shared, "earlier").await;
+    }
     for name in ["first", "second"] {
         Script::Amqp091.burst(&shared, name, 2_000).await;
     }
@@ -214,8 +218,8 @@ async fn a_cancel_that_has_passed_at_the_rate_releases_no_later_messages() {
     publish_and_cancel(&mut other, 550).await;
 
     // The heartbeats overtake, which moves the cancel forward.
-    let (message, heartbeats) = (words::publish(10), words::heartbeat().repeat(500));
-    let (cancel, later) = (words::cancel(1, "c", false), message.repeat(200));
+    let (message, heartbeats) = (amqp091::published(10), amqp091::heartbeat().repeat(500));
+    let (cancel, later) = (amqp091::cancel(1, "c", false), message.repeat(200));
     let sent = [&message[..], &heartbeats, &cancel, &later].concat();
     let start = Instant::now();
     worker.bench.client.write_all(&sent).await.unwrap();
@@ -299,8 +303,8 @@ async fn amqp_worker(shared: &Arc<Relay>) -> Client {
 /// Waits until the messages and the cancel behind them have reached the broker.
 async fn publish_and_cancel(worker: &mut Client, messages: usize) {
     let frames = [
-        words::publish(10).repeat(messages),
-        words::cancel(1, "c", false),
+        amqp091::published(10).repeat(messages),
+        amqp091::cancel(1, "c", false),
     ];
     let frames = frames.concat();
     let writing = async { worker.bench.client.write_all(&frames).await.unwrap() };

@@ -3,6 +3,7 @@
 use gate::internal::{ClientRules, PolicyOptions, build_policy};
 use gate::policy::PolicySpec;
 use gate::policy::{Quota, QuotaKind, Quotas};
+use support::mqtt::{Connect, DISCONNECT, PINGREQ, PINGRESP, Version, sized_publish};
 
 use crate::relay::tests::closing::losses::lost_bytes;
 use crate::relay::tests::*;
@@ -42,9 +43,9 @@ pub(in crate::relay) fn with_rate(
 
 /// A client with a Keep Alive of 60 s, and the end of its broker.
 pub(in crate::relay::tests) async fn tenant(shared: &Arc<Relay>) -> (Bench, DuplexStream) {
-    let connect = b"\x10\x0C\0\x04MQTT\x04\x02\0\x3C\0\0";
+    let connect = Connect::new(Version::V311, "").with_keep_alive(60);
     let bench = Setting::default().join(Arc::clone(shared));
-    bench.connected(connect, CONNACK_V311).await
+    bench.connected(&connect, CONNACK_V311).await
 }
 
 /// The whole seconds that a new client needs for its login, and for its first message.
@@ -96,8 +97,8 @@ async fn both_sides_get_signs_of_life_when_the_read_ahead_is_full() {
     expect(&mut broker, &large()).await;
     for _ in 0..3 {
         let start = Instant::now();
-        expect(&mut broker, &[0xC0, 0]).await;
-        expect(&mut from_relay, &[0xD0, 0]).await;
+        expect(&mut broker, &PINGREQ).await;
+        expect(&mut from_relay, &PINGRESP).await;
         assert!(start.elapsed() < 60 * SECOND);
     }
 }
@@ -108,12 +109,12 @@ async fn a_client_that_pauses_before_its_connect_is_answered_like_paho_java() {
         let shared = with_rate(QuotaKind::Messages, 1, 600 * SECOND, Mode::Enforce);
         let bench = Setting::default().join(with_memory(shared, Memory::unlimited(Some(2 << 20))));
         sleep(Duration::from_millis(pause)).await;
-        let connect = b"\x10\x0D\0\x04MQTT\x04\x02\0\x3C\0\x01c";
-        let (bench, _broker) = bench.connected(connect, CONNACK_V311).await;
+        let connect = Connect::new(Version::V311, "c").with_keep_alive(60);
+        let (bench, _broker) = bench.connected(&connect, CONNACK_V311).await;
         let (mut from_relay, mut to_relay) = tokio::io::split(bench.client);
         tokio::spawn(async move { to_relay.write_all(&large().repeat(4_000)).await });
         let start = Instant::now();
-        expect(&mut from_relay, &[0xD0, 0]).await;
+        expect(&mut from_relay, &PINGRESP).await;
         assert_eq!(start.elapsed().as_secs(), expected);
     }
 }
@@ -138,7 +139,7 @@ async fn a_backlog_is_debt_which_holds_logins_beyond_a_minute_and_ends_at_two() 
     let shared = with_rate(QuotaKind::Messages, 1, SECOND, Mode::Enforce);
     let (mut bench, mut broker) = tenant(&shared).await;
     // A DISCONNECT shows that the client has left, although its socket is open.
-    let backlog = [&SMALL.repeat(1_000)[..], &[0xE0, 0]].concat();
+    let backlog = [&SMALL.repeat(1_000)[..], &DISCONNECT].concat();
     bench.client.write_all(&backlog).await.unwrap();
     expect(&mut broker, &backlog).await;
     sleep(50 * SECOND).await;
@@ -150,7 +151,7 @@ async fn only_the_bytes_of_messages_that_have_passed_are_charged() {
     let shared = with_rate(QuotaKind::Bytes, 2_000, SECOND, Mode::Enforce);
     let (mut bench, mut broker) = tenant(&shared).await;
     let abandoned = [b"\x30\x80\x80\x7F\0\x01t", &[0; 1_000][..]].concat();
-    let input = [[0xC0, 0].repeat(10_000), abandoned].concat();
+    let input = [PINGREQ.repeat(10_000), abandoned].concat();
     bench.client.write_all(&input).await.unwrap();
     drop(bench.client);
     assert_eq!(rest(&mut broker).await, input);
@@ -198,7 +199,7 @@ async fn a_full_read_ahead_keeps_reading_and_reports_what_may_be_lost() {
     let shared = with_memory(shared, Memory::unlimited(Some(1 << 20)));
     let (mut bench, mut broker) = tenant(&shared).await;
     tokio::spawn(async move { rest(&mut broker).await });
-    let message = [b"\x30\xE5\x07\0\x01t", &[0; LARGE_LEN - 6][..]].concat();
+    let message = sized_publish(Version::V311, 0, "t", LARGE_LEN);
     let stream = message.repeat(4_000);
     let mut taken = fill(&mut bench.client, &stream, stream.len()).await;
     assert_eq!(events(&shared, "full"), 1);

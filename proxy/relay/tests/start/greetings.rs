@@ -1,5 +1,7 @@
 //! Protocols in which the server speaks first, with `--on-unknown forward`.
 
+use support::amqp10;
+
 use crate::relay::tests::harness::protocols::TestProtocol;
 use crate::relay::tests::*;
 
@@ -68,11 +70,11 @@ async fn limits_apply_to_a_client_that_sends_after_its_broker_was_dialled() {
 async fn a_broker_that_sends_an_amqp_header_first_does_not_disable_the_limits() {
     let mut bench = forward().start();
     let mut broker = bench.broker.recv().await.unwrap();
-    broker.write_all(b"AMQP\0\x01\0\0").await.unwrap();
+    broker.write_all(amqp10::HEADER).await.unwrap();
     sleep(HANDSHAKE / 2).await;
-    bench.client.write_all(b"AMQP\0\x01\0\0").await.unwrap();
-    expect(&mut broker, b"AMQP\0\x01\0\0").await;
-    expect(&mut bench.client, b"AMQP\0\x01\0\0").await;
+    bench.client.write_all(amqp10::HEADER).await.unwrap();
+    expect(&mut broker, amqp10::HEADER).await;
+    expect(&mut bench.client, amqp10::HEADER).await;
     let metrics = bench.shared.services.render();
     assert!(metrics.contains("sizegate_connections_active{protocol=\"amqp10\"} 1\n"));
 }

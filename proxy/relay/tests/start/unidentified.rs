@@ -1,6 +1,7 @@
 //! The shared limits of clients that the broker has not accepted.
 
 use gate::contract::Ceiling;
+use support::mqtt::packet;
 
 use crate::relay::start::handshake::SMALL_BUFFER;
 use crate::relay::tests::*;
@@ -59,8 +60,7 @@ async fn an_accepted_client_does_not_use_the_budget() {
     let budget = Arc::clone(&shared.services.pending_clients.large_buffers);
     let _all = budget.try_acquire_many(LARGE_BUFFERS as u32).unwrap();
     let mut bench = setting.join(Arc::clone(&shared));
-    let mut subscribe = b"\x82\xA0\x9C\x01".to_vec();
-    subscribe.resize(4 + 20_000, 0);
+    let subscribe = packet(0x82, &[0; 20_000]);
     bench.client.write_all(CONNECT_V311).await.unwrap();
     bench.client.write_all(&subscribe).await.unwrap();
     let mut broker = bench.broker.recv().await.unwrap();

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use parsers::amqp091::Method;
+use wire::amqp091::*;
 
-use super::words::*;
 use super::{Assembler, FRAME_MAX, Item, Outcome, PROPERTIES, Sent, Wire, body, number};
 
 #[derive(Debug, Default)]

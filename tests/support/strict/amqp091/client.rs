@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use parsers::amqp091::Method;
+use wire::amqp091::*;
 
-use super::words::*;
 use super::{Assembler, Item, Outcome, Sent, Wire, body, number, properties};
 
 #[derive(Debug, Default)]

@@ -4,7 +4,6 @@
 
 pub mod broker;
 pub mod client;
-pub mod words;
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -12,8 +11,7 @@ use parsers::Parsed;
 use parsers::amqp091::{
     FrameHeader, FrameType, Method, Version, content_header, frame_header, method,
 };
-
-use self::words::*;
+use wire::amqp091::*;
 
 /// What a client learns about a publish.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

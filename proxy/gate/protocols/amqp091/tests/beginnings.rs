@@ -9,13 +9,13 @@ use crate::protocols::amqp091::recognise;
 fn the_names_of_a_client_are_in_start_ok_and_open() {
     let mut gate = new(Terms::DEFAULT);
     gate.forwards(Client, HEADER);
-    gate.forwards(Broker, start());
+    gate.forwards(Broker, bare_start());
     assert_eq!(gate.gate.info().phase, Phase::Unidentified);
-    gate.forwards(Client, start_ok());
-    gate.forwards(Broker, tune(4_096, 0));
-    gate.forwards(Client, tune_ok(4_096, 0));
+    gate.forwards(Client, start_ok("alice", "secret", "billing"));
+    gate.forwards(Broker, tune_with(4_096, 0));
+    gate.forwards(Client, tune_ok_with(4_096, 0));
     assert!(gate.gate.limits().is_none());
-    gate.forwards(Client, open());
+    gate.forwards(Client, open("prod"));
     assert_eq!(gate.gate.info().phase, Phase::Claimed);
     assert!(gate.gate.limits().is_some());
     gate.forwards(Broker, open_ok());
@@ -46,10 +46,10 @@ fn the_user_is_that_of_the_mechanism_or_else_of_the_certificate() {
         // Some mechanisms have more steps.
         gate.forwards(
             Broker,
-            [start(), method(0, (10, 20), &[&long(b"?")])].concat(),
+            [bare_start(), method(0, (10, 20), &[&long(b"?")])].concat(),
         );
         gate.forwards(Client, method(0, (10, 21), &[&long(b"!")]));
-        gate.forwards(Broker, tune(4_096, 0));
+        gate.forwards(Broker, tune_with(4_096, 0));
     }
 }
 
@@ -57,9 +57,9 @@ fn the_user_is_that_of_the_mechanism_or_else_of_the_certificate() {
 fn pipelined(messages: &[Vec<u8>]) -> Vec<u8> {
     let begin = [
         HEADER.to_vec(),
-        start_ok(),
-        tune_ok(4_096, 0),
-        open(),
+        start_ok("alice", "secret", "billing"),
+        tune_ok_with(4_096, 0),
+        open("prod"),
         channel_open(1),
     ];
     [begin.concat(), messages.concat()].concat()
@@ -67,7 +67,7 @@ fn pipelined(messages: &[Vec<u8>]) -> Vec<u8> {
 
 /// The broker's answers, up to open-ok.
 fn answers() -> Vec<u8> {
-    [start(), tune(4_096, 0), open_ok()].concat()
+    [bare_start(), tune_with(4_096, 0), open_ok()].concat()
 }
 
 #[test]
@@ -75,8 +75,8 @@ fn a_refusal_waits_until_the_broker_accepts_the_client() {
     let mut gate = new(Terms::DEFAULT);
     gate.converts(
         Client,
-        pipelined(&[publish(100), publish(101)]),
-        pipelined(&[publish(100)]),
+        pipelined(&[published(100), published(101)]),
+        pipelined(&[published(100)]),
     );
     gate.forwards(Broker, answers());
     gate.adds(Broker, channel_open_ok(1), returned(101));
@@ -84,7 +84,7 @@ fn a_refusal_waits_until_the_broker_accepts_the_client() {
     let mut gate = new(Terms::DEFAULT.on_oversize(OnOversize::Close));
     gate.converts(
         Client,
-        pipelined(&[publish(101), publish(100)]),
+        pipelined(&[published(101), published(100)]),
         pipelined(&[]),
     );
     assert!(gate.waits(Client));
@@ -96,11 +96,15 @@ fn a_refusal_waits_until_the_broker_accepts_the_client() {
 fn a_refusal_is_not_sent_if_the_broker_does_not_accept_the_client() {
     for on_oversize in [OnOversize::Reject, OnOversize::Detach, OnOversize::Close] {
         let mut gate = new(Terms::DEFAULT.on_oversize(on_oversize));
-        gate.feed(Client, &pipelined(&[publish(101)]));
+        gate.feed(Client, &pipelined(&[published(101)]));
         gate.sent_to(Broker);
         gate.forwards(
             Broker,
-            [start(), close(530, "NOT_ALLOWED - vhost prod not found")].concat(),
+            [
+                bare_start(),
+                close(530, "NOT_ALLOWED - vhost prod not found"),
+            ]
+            .concat(),
         );
         gate.sends_nothing();
         assert_eq!(gate.endings(), [None, None]);
@@ -112,7 +116,7 @@ fn the_input_before_the_broker_accepts_the_client_has_a_limit() {
     let terms = Terms::DEFAULT.limits([0, 0]);
     // A message of 100 bytes has 146, with its frames.
     let long = Message::on(1, 2_000);
-    for (messages, passes) in [(vec![publish(100); 20], 5), (vec![long.published()], 0)] {
+    for (messages, passes) in [(vec![published(100); 20], 5), (vec![long.published()], 0)] {
         let mut gate = new(terms);
         let input = pipelined(&messages);
         gate.feed(Client, &input);
@@ -152,7 +156,7 @@ fn a_client_of_0_8_is_sent_the_close_of_0_8() {
         let mut close = close(530, &closed(101));
         // connection.close has another number there.
         close[10] = 60;
-        gate.converts(Client, publish(101), &close);
+        gate.converts(Client, published(101), &close);
         gate.sends(Client, close);
     }
 }

@@ -116,14 +116,14 @@ fn rejects_that_are_kept_count_towards_the_same_ceiling() {
 #[test]
 fn confirms_out_of_order_never_end_a_connection_and_never_get_a_wrong_number() {
     let mut gate = confirming(Terms::DEFAULT);
-    gate.forwards(Client, publish(10).repeat(2));
+    gate.forwards(Client, published(10).repeat(2));
     gate.forwards(Broker, ack(1, 2, false));
-    gate.drops(Client, publish(101));
+    gate.drops(Client, published(101));
     gate.sends(Client, nack(1, 3, false));
     // Each gap would take 16 bytes.
     let last = 2 * (CEILING as u64 / 16 + 1_000);
     for after in (2..last).step_by(2_000) {
-        gate.forwards(Client, publish(10).repeat(2_000));
+        gate.forwards(Client, published(10).repeat(2_000));
         let every_second = |offset| {
             Vec::from_iter((1..=1_000).flat_map(|it| ack(1, after + 2 * it + offset, false)))
         };
@@ -141,7 +141,7 @@ fn a_client_is_not_read_while_many_answers_wait_for_the_end_of_a_content() {
     gate.forwards(Broker, delivery.deliver_head());
     let mut count = 0;
     while !gate.waits(Client) {
-        gate.feed(Client, &publish(101));
+        gate.feed(Client, &published(101));
         count += 1;
         assert!(count < 10_000, "the client is still read");
     }
@@ -185,7 +185,7 @@ fn a_side_gets_heartbeats_while_only_dropped_frames_arrive_for_it() {
         assert!(!gate.tick());
     }
     let mut gate = opened(Terms::DEFAULT);
-    gate.drops(Client, &publish(3_000)[..1_000]);
+    gate.drops(Client, &published(3_000)[..1_000]);
     assert!(!gate.tick(), "heartbeats are off");
 }
 

@@ -5,7 +5,7 @@ use super::*;
 /// A gate that has closed channel 1 towards the broker because of a publish.
 fn refused() -> TestGate {
     let mut gate = confirming(Terms::DEFAULT.on_oversize(OnOversize::Detach));
-    gate.forwards(Client, publish(10));
+    gate.forwards(Client, published(10));
     gate.drops(Client, Message::on(1, 101).publish_head());
     // The confirm is late.
     gate.tick();
@@ -26,7 +26,7 @@ fn a_refused_channel_is_closed_towards_the_broker_and_then_towards_the_client() 
     gate.drops(Client, Message::on(1, 101).body_in(50));
     gate.sends_nothing();
     // The broker's frames before its close-ok may be confirms.
-    gate.forwards(Broker, [ack(1, 1, false), deliver(50, "c", 1)].concat());
+    gate.forwards(Broker, [ack(1, 1, false), delivered(50, "c", 1)].concat());
     gate.converts(Broker, channel_close_ok(1), refused_for_client(101));
     gate.drops(Broker, ack(1, 2, false));
     gate.drops(Client, channel_close_ok(1));
@@ -34,15 +34,15 @@ fn a_refused_channel_is_closed_towards_the_broker_and_then_towards_the_client() 
     // The number can be used again, for a channel without confirms.
     gate.forwards(Client, channel_open(1));
     gate.forwards(Broker, channel_open_ok(1));
-    gate.forwards(Client, publish(100));
+    gate.forwards(Client, published(100));
     gate.forwards(Broker, ack(1, 1, false));
 }
 
 #[test]
 fn all_frames_of_the_client_on_a_refused_channel_are_dropped() {
     let frames = [
-        publish(5),
-        publish(500),
+        published(5),
+        published(500),
         ack(1, 1, true),
         method(1, (50, 10), &[b"queue.declare"]),
         frame(3, 1, &[0; 4_000]),
@@ -85,7 +85,7 @@ fn a_close_of_a_peer_may_cross_that_of_sizegate() {
     let mut gate = closed_on_both_sides();
     gate.forwards(Client, channel_open(1));
     gate.forwards(Broker, channel_open_ok(1));
-    gate.forwards(Client, publish(100));
+    gate.forwards(Client, published(100));
 }
 
 #[test]
@@ -95,8 +95,8 @@ fn a_refusal_on_a_channel_that_a_side_has_closed_is_not_answered() {
             let mut gate = confirming(Terms::DEFAULT.on_oversize(on_oversize));
             gate.forwards(Broker, channel_close(1, 404, "NOT_FOUND", false));
             let message = match from {
-                Client => publish(101),
-                Broker => deliver(101, "c", 1),
+                Client => published(101),
+                Broker => delivered(101, "c", 1),
             };
             gate.drops(from, message);
             gate.forwards(Client, channel_close_ok(1));
@@ -110,7 +110,7 @@ fn a_refusal_on_a_channel_that_a_side_has_closed_is_not_answered() {
 fn answers_that_wait_on_a_channel_are_dropped_when_a_side_closes_it() {
     let mut gate = connected(Terms::DEFAULT, 4_096, 0);
     gate.forwards(Client, channel_open(1));
-    gate.drops(Client, publish(101));
+    gate.drops(Client, published(101));
     gate.forwards(Broker, channel_close(1, 504, "no", false));
     gate.forwards(Client, channel_close_ok(1));
     gate.forwards(Client, channel_open(1));
@@ -127,6 +127,6 @@ fn closes_of_both_peers_may_cross() {
     // For RabbitMQ the number is free now, although its own close-ok is still on the way.
     gate.forwards(Client, channel_open(1));
     gate.forwards(Broker, [channel_close_ok(1), channel_open_ok(1)].concat());
-    gate.drops(Client, publish(101));
+    gate.drops(Client, published(101));
     gate.sends(Client, returned(101));
 }

@@ -26,7 +26,7 @@ fn a_message_over_the_limit_closes_the_connection_at_its_content_header() {
         (Broker, message.deliver("c", 1), closed_receiving(101)),
     ] {
         let mut gate = confirming(Terms::DEFAULT.on_oversize(OnOversize::Close));
-        gate.forwards(Client, publish(100));
+        gate.forwards(Client, published(100));
         gate.forwards(Broker, ack(1, 1, false));
         gate.drops(from, method);
         gate.converts(from, message.header(), close(530, &text));
@@ -35,7 +35,7 @@ fn a_message_over_the_limit_closes_the_connection_at_its_content_header() {
         // Both sides may send anything before close-ok.
         let rest = [
             message.body_in(50),
-            publish(5_000),
+            published(5_000),
             frame(1, 0, b"\0"),
             close_ok(),
         ]
@@ -58,7 +58,7 @@ fn a_close_is_sent_between_two_frames() {
     let body = delivery.body_in(50);
     let (first, rest) = body.split_at(20);
     gate.forwards(Broker, first);
-    gate.converts(Client, publish(101), close(530, &closed(101)));
+    gate.converts(Client, published(101), close(530, &closed(101)));
     gate.sends(Client, b"");
     // The rest of the frame is forwarded, and the next frame is not.
     gate.converts(
@@ -72,7 +72,7 @@ fn a_close_is_sent_between_two_frames() {
 fn malformed_bytes_instead_of_close_ok_end_the_wait_for_it() {
     for side in [Client, Broker] {
         let mut gate = opened(Terms::DEFAULT.on_oversize(OnOversize::Close));
-        gate.feed(Client, &publish(101));
+        gate.feed(Client, &published(101));
         gate.feed(side.other(), &close_ok());
         gate.feed(side, b"HTTP");
         gate.has_ended(OVERSIZE);
@@ -83,7 +83,7 @@ fn malformed_bytes_instead_of_close_ok_end_the_wait_for_it() {
 #[test]
 fn a_shutdown_closes_the_connection_with_the_broker_and_sends_the_client_nothing() {
     let mut gate = opened(Terms::DEFAULT);
-    let (published, delivered) = (publish(100), deliver(100, "c", 1));
+    let (published, delivered) = (published(100), delivered(100, "c", 1));
     let (publish, publish_end) = published.split_at(published.len() - 1);
     let (deliver, deliver_end) = delivered.split_at(delivered.len() - 1);
     gate.forwards(Client, publish);
@@ -105,7 +105,7 @@ fn a_shutdown_closes_the_connection_with_the_broker_and_sends_the_client_nothing
 fn a_shutdown_before_the_broker_accepts_the_client_sends_no_close() {
     let mut gate = new(Terms::DEFAULT);
     gate.forwards(Client, HEADER);
-    gate.forwards(Broker, start());
+    gate.forwards(Broker, bare_start());
     gate.shut_down();
     gate.sends_nothing();
     gate.has_ended(SHUT_DOWN);
@@ -132,7 +132,7 @@ fn the_connection_with_the_broker_is_closed_when_the_client_leaves() {
     gate.has_ended(left);
 
     let mut gate = opened(Terms::DEFAULT.on_oversize(OnOversize::Close));
-    gate.feed(Client, &publish(101));
+    gate.feed(Client, &published(101));
     assert!(
         leave(&mut gate),
         "the broker has not answered sizegate's close"
@@ -156,9 +156,9 @@ fn no_close_is_sent_when_the_client_leaves_and_the_broker_expects_none() {
     let mut gate = new(Terms::DEFAULT);
     gate.forwards(Client, HEADER);
     assert!(!leave(&mut gate), "the broker has not accepted the client");
-    gate.forwards(Broker, start());
+    gate.forwards(Broker, bare_start());
     let mut gate = opened(Terms::DEFAULT);
-    gate.forwards(Client, &publish(100)[..90]);
+    gate.forwards(Client, &published(100)[..90]);
     assert!(
         !leave(&mut gate),
         "the broker waits for the rest of a frame"
@@ -198,8 +198,8 @@ fn the_peers_close_the_connection_themselves() {
         gate.forwards(first, close(200, "bye"));
         // The other side may still be sending.
         let message = match first {
-            Client => deliver(50, "c", 1),
-            Broker => publish(50),
+            Client => delivered(50, "c", 1),
+            Broker => published(50),
         };
         gate.forwards(first.other(), message);
         gate.forwards(first, heartbeat());
@@ -213,7 +213,7 @@ fn the_peers_close_the_connection_themselves() {
     gate.forwards(Client, close(200, "bye"));
     gate.drops(
         Client,
-        [publish(50), publish(5_000), channel_open(2)].concat(),
+        [published(50), published(5_000), channel_open(2)].concat(),
     );
     gate.forwards(
         Broker,
@@ -227,7 +227,7 @@ fn a_client_gets_no_answer_after_the_broker_has_closed_the_connection() {
     for on_oversize in [OnOversize::Reject, OnOversize::Detach, OnOversize::Close] {
         let mut gate = confirming(Terms::DEFAULT.on_oversize(on_oversize));
         gate.forwards(Broker, close(320, "CONNECTION_FORCED"));
-        gate.drops(Client, publish(101));
+        gate.drops(Client, published(101));
         gate.sends_nothing();
     }
 }
@@ -235,9 +235,9 @@ fn a_client_gets_no_answer_after_the_broker_has_closed_the_connection() {
 #[test]
 fn confirms_are_still_renumbered_after_a_half_close() {
     let mut gate = confirming(Terms::DEFAULT);
-    gate.drops(Client, publish(101));
+    gate.drops(Client, published(101));
     gate.sends(Client, nack(1, 1, false));
-    gate.forwards(Client, publish(100));
+    gate.forwards(Client, published(100));
     assert!(leave(&mut gate));
     gate.drops(Broker, Message::on(1, 101).delivered("c", 1));
     gate.converts(
@@ -259,7 +259,7 @@ fn a_client_opens_no_channel_after_its_close() {
 #[test]
 fn the_close_of_a_channel_does_not_follow_the_close_of_the_connection() {
     let mut gate = opened(Terms::DEFAULT.on_oversize(OnOversize::Detach));
-    gate.converts(Client, publish(101), refused_for_broker(101));
+    gate.converts(Client, published(101), refused_for_broker(101));
     gate.forwards(Broker, close(320, "shutdown"));
     gate.drops(Broker, channel_close_ok(1));
 }
@@ -268,9 +268,9 @@ fn the_close_of_a_channel_does_not_follow_the_close_of_the_connection() {
 fn a_refused_delivery_is_only_dropped_after_a_half_close() {
     let mut gate = opened(Terms::DEFAULT.on_oversize(OnOversize::Close));
     assert!(gate.gate.client_left());
-    gate.forwards(Broker, deliver(100, "c", 1));
+    gate.forwards(Broker, delivered(100, "c", 1));
     gate.sends(Broker, close(200, "The client has left"));
-    gate.drops(Broker, deliver(101, "c", 2));
+    gate.drops(Broker, delivered(101, "c", 2));
     gate.sends_nothing();
     assert_eq!(gate.refused(), [(101, Action::Drop)]);
     gate.drops(Broker, close_ok());

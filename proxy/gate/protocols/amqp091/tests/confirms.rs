@@ -6,13 +6,13 @@ use super::*;
 #[test]
 fn confirms_have_the_numbers_of_the_client() {
     let mut gate = confirming(Terms::DEFAULT);
-    gate.forwards(Client, publish(10));
-    gate.drops(Client, publish(101));
+    gate.forwards(Client, published(10));
+    gate.drops(Client, published(101));
     gate.sends(Client, nack(1, 2, false));
-    gate.forwards(Client, publish(20));
-    gate.drops(Client, publish(102));
+    gate.forwards(Client, published(20));
+    gate.drops(Client, published(102));
     gate.sends(Client, nack(1, 4, false));
-    gate.forwards(Client, publish(30));
+    gate.forwards(Client, published(30));
     gate.forwards(Broker, ack(1, 1, false));
     // All other bits of a frame are kept.
     let nack = |tag: u64| method(1, (60, 120), &[&tag.to_be_bytes(), &[0b110]]);
@@ -32,7 +32,7 @@ fn confirms_have_the_numbers_of_the_client() {
 fn no_cumulative_confirm_covers_a_nacked_publish() {
     let mut gate = confirming(Terms::DEFAULT);
     for size in [10, 10, 10, 101, 10, 101, 101, 10, 10] {
-        gate.feed(Client, &publish(size));
+        gate.feed(Client, &published(size));
     }
     gate.sent_to(Client);
     gate.forwards(Broker, ack(1, 3, false));
@@ -49,8 +49,8 @@ fn a_close_for_a_message_follows_the_confirms_of_earlier_ones() {
     ] {
         let waiting = || {
             let mut gate = confirming(Terms::DEFAULT.on_oversize(on_oversize));
-            gate.forwards(Client, publish(10).repeat(2));
-            gate.drops(Client, publish(101));
+            gate.forwards(Client, published(10).repeat(2));
+            gate.drops(Client, published(101));
             gate.forwards(Broker, ack(1, 2, false));
             gate.sends_nothing();
             gate
@@ -75,8 +75,8 @@ fn a_close_stops_waiting_for_confirms_when_the_client_closes() {
         (bye.clone(), &bye),
     ] {
         let mut gate = confirming(Terms::DEFAULT.on_oversize(OnOversize::Detach));
-        gate.forwards(Client, publish(10));
-        gate.drops(Client, publish(101));
+        gate.forwards(Client, published(10));
+        gate.drops(Client, published(101));
         gate.converts(Client, input, [&refused_for_broker(101), behind].concat());
     }
 }
@@ -85,10 +85,10 @@ fn a_close_stops_waiting_for_confirms_when_the_client_closes() {
 fn publishes_are_counted_from_the_first_confirm_select() {
     let mut gate = opened(Terms::DEFAULT);
     for _ in 0..2 {
-        gate.forwards(Client, publish(10));
+        gate.forwards(Client, published(10));
         gate.forwards(Client, confirm_select(1, true));
     }
-    gate.drops(Client, publish(101));
+    gate.drops(Client, published(101));
     gate.sends(Client, nack(1, 2, false));
 }
 
@@ -101,10 +101,10 @@ fn a_publisher_that_repeats_a_refused_message_ten_times_loses_its_channel() {
         if tag == 1 {
             gate = connect();
         }
-        gate.drops(Client, publish(101));
+        gate.drops(Client, published(101));
         gate.sends(Client, nack(1, tag, false));
     }
-    gate.converts(Client, publish(101), refused_for_broker(101));
+    gate.converts(Client, published(101), refused_for_broker(101));
     gate.converts(Broker, channel_close_ok(1), refused_for_client(101));
     assert_eq!(
         gate.refused(),
@@ -148,7 +148,7 @@ fn a_publisher_that_sends_another_message_in_between_keeps_its_channel() {
 #[test]
 fn a_publisher_that_does_not_wait_for_nacks_keeps_its_channel() {
     let mut gate = confirming(Terms::DEFAULT);
-    gate.drops(Client, publish(101).repeat(100));
+    gate.drops(Client, published(101).repeat(100));
     let nacks: Vec<_> = (1..=100).map(|tag| nack(1, tag, false)).collect();
     gate.sends(Client, nacks.concat());
 }
@@ -157,10 +157,10 @@ fn a_publisher_that_does_not_wait_for_nacks_keeps_its_channel() {
 fn a_publisher_that_repeats_several_refused_messages_alternately_loses_its_channel() {
     let mut gate = confirming(Terms::DEFAULT);
     for size in [101, 102].into_iter().cycle().take(100) {
-        gate.drops(Client, publish(size));
+        gate.drops(Client, published(size));
         gate.sent_to(Client);
     }
-    gate.converts(Client, publish(101), refused_for_broker(101));
+    gate.converts(Client, published(101), refused_for_broker(101));
 }
 
 /// Opens connections with confirms for one client of one sizegate.
@@ -179,7 +179,7 @@ fn connector() -> impl Fn() -> TestGate {
 fn refusals_are_not_consecutive_across_a_pause_a_good_message_or_connections() {
     let connect = connector();
     let is_nacked = |gate: &mut TestGate, size| {
-        gate.drops(Client, publish(size));
+        gate.drops(Client, published(size));
         assert!(!gate.sent_to(Client).is_empty());
     };
     for round in 0..110 {
@@ -187,7 +187,7 @@ fn refusals_are_not_consecutive_across_a_pause_a_good_message_or_connections() {
     }
     for _ in 0..20 {
         is_nacked(&mut connect(), 101);
-        connect().forwards(Client, publish(100));
+        connect().forwards(Client, published(100));
     }
     let mut gate = connect();
     for _ in 0..11 {
@@ -208,7 +208,7 @@ fn a_slow_publisher_loses_its_channel_only_for_equal_messages_without_an_explici
         let first_without_nack = sizes.into_iter().cycle().take(120).position(|size| {
             gate.tick();
             gate.wait(std::time::Duration::from_secs(590));
-            gate.feed(Client, &publish(size));
+            gate.feed(Client, &published(size));
             gate.sent_to(Client).is_empty()
         });
         assert_eq!(first_without_nack, expected, "{sizes:?}");

@@ -19,7 +19,7 @@ fn copied_to(name: &str, keys: &[&str]) -> Vec<u8> {
 }
 
 /// A message to another queue, with these properties and this size.
-fn publish(properties: &[u8], size: usize) -> Vec<u8> {
+fn copied(properties: &[u8], size: usize) -> Vec<u8> {
     let message = Message::on(1, size + 2 - properties.len());
     [
         message.publish(),
@@ -34,8 +34,8 @@ fn a_copy_has_the_limit_of_its_own_address() {
     for name in ["CC", "BCC"] {
         let properties = copied_to(name, &["wide", "tight"]);
         let mut gate = opened(TIGHT);
-        gate.forwards(Client, publish(&properties, 100));
-        gate.drops(Client, publish(&properties, 101));
+        gate.forwards(Client, copied(&properties, 100));
+        gate.drops(Client, copied(&properties, 101));
         let Some(Report::Refused(refusal)) = gate.meter.reports.last() else {
             panic!("no refusal");
         };
@@ -48,7 +48,7 @@ fn a_copy_has_the_limit_of_its_own_address() {
         ("cc", &["tight"]),
         ("CC", &[]),
     ] {
-        gate.forwards(Client, publish(&copied_to(name, keys), 1_000));
+        gate.forwards(Client, copied(&copied_to(name, keys), 1_000));
     }
 }
 
@@ -60,7 +60,7 @@ fn the_longest_headers_that_pass_are_read_however_they_arrive() {
     for mode in [Mode::Enforce, Mode::DryRun] {
         let terms = TIGHT.max_control_size(500).mode(mode);
         let mut gate = opened(terms);
-        let message = publish(&properties, 900);
+        let message = copied(&properties, 900);
         for byte in &message {
             gate.feed(Client, &[*byte]);
         }

@@ -128,9 +128,9 @@ fn the_receiver_judges_frames_that_matter_for_no_message() {
         (Broker, method(0, (10, 60), &[b"\x03low"])),
         (Broker, channel_open(1)),
         (Client, channel_open_ok(1)),
-        (Client, start()),
-        (Client, open()),
-        (Broker, tune(4_096, 0)),
+        (Client, bare_start()),
+        (Client, open("prod")),
+        (Broker, tune_with(4_096, 0)),
         (
             Client,
             [message.publish(), header, message.body_in(5)].concat(),
@@ -138,14 +138,14 @@ fn the_receiver_judges_frames_that_matter_for_no_message() {
     ] {
         let mut gate = opened(Terms::DEFAULT);
         gate.forwards(from, &input);
-        gate.forwards(Client, publish(100));
+        gate.forwards(Client, published(100));
         assert_eq!(gate.meter.reports, []);
     }
 }
 
 #[test]
 fn a_gate_that_only_observes_forwards_everything() {
-    let mut broken = publish(5);
+    let mut broken = published(5);
     *broken.last_mut().expect("a frame-end") = 0;
     let faults = [
         b"\x09 and more".to_vec(),
@@ -169,7 +169,7 @@ fn a_gate_that_only_observes_forwards_everything() {
             gate.sends_nothing();
         }
         let mut gate = opened(terms);
-        gate.forwards(Client, [close(200, "bye"), publish(101)].concat());
+        gate.forwards(Client, [close(200, "bye"), published(101)].concat());
         gate.forwards(Broker, [close_ok(), heartbeat()].concat());
     }
 }
@@ -178,10 +178,10 @@ fn a_gate_that_only_observes_forwards_everything() {
 fn a_frame_on_a_channel_before_open_ends_the_connection_without_a_close() {
     let steps = [
         (Client, HEADER.to_vec()),
-        (Broker, start()),
-        (Client, start_ok()),
-        (Broker, tune(4_096, 0)),
-        (Client, tune_ok(4_096, 0)),
+        (Broker, bare_start()),
+        (Client, start_ok("alice", "secret", "billing")),
+        (Broker, tune_with(4_096, 0)),
+        (Client, tune_ok_with(4_096, 0)),
     ];
     for count in 1..=steps.len() {
         for from in [Client, Broker] {
@@ -204,7 +204,7 @@ fn a_frame_on_a_channel_before_open_ends_the_connection_without_a_close() {
 
 #[test]
 fn a_side_that_was_sent_part_of_a_malformed_frame_is_sent_no_close() {
-    for (from, message) in [(Client, publish(100)), (Broker, deliver(100, "c", 1))] {
+    for (from, message) in [(Client, published(100)), (Broker, delivered(100, "c", 1))] {
         let mut gate = opened(Terms::DEFAULT);
         gate.forwards(from, &message[..message.len() - 1]);
         gate.drops(from, b"\0");
@@ -218,7 +218,7 @@ fn a_side_that_was_sent_part_of_a_malformed_frame_is_sent_no_close() {
     }
     // The frames of a refused message were not forwarded.
     let mut gate = opened(Terms::DEFAULT);
-    let message = publish(101);
+    let message = published(101);
     gate.drops(Client, &message[..message.len() - 1]);
     assert_malformed(&mut gate, Client, b"\0", 108, Fault::BadFrameEnd(0));
 }

@@ -1,5 +1,6 @@
 //! The rules of the AMQP 0-9-1 gate: one by one, and for random schedules between strict peers.
 
+mod answers;
 mod beginnings;
 mod ceilings;
 mod channels;
@@ -19,11 +20,13 @@ mod stopping;
 mod transactions;
 mod workers;
 
+use wire::amqp091::*;
+
+use self::answers::*;
 use crate::contract::Side::{Broker, Client};
 use crate::contract::{Ending, Reason, Report, Side};
 use crate::policy::{Action, Mode, OnOversize};
 use crate::protocols::tests::support::{Terms, TestGate};
-use peers::amqp091::words::*;
 
 /// A gate without any input.
 fn new(terms: Terms) -> TestGate {
@@ -33,10 +36,13 @@ fn new(terms: Terms) -> TestGate {
 /// Opens the connection of a gate.
 fn connect(gate: &mut TestGate, frame_max: u32, heartbeat: u16) {
     gate.forwards(Client, HEADER);
-    gate.forwards(Broker, start());
-    gate.forwards(Client, start_ok());
-    gate.forwards(Broker, tune(frame_max, heartbeat));
-    gate.forwards(Client, [tune_ok(frame_max, heartbeat), open()].concat());
+    gate.forwards(Broker, bare_start());
+    gate.forwards(Client, start_ok("alice", "secret", "billing"));
+    gate.forwards(Broker, tune_with(frame_max, heartbeat));
+    gate.forwards(
+        Client,
+        [tune_ok_with(frame_max, heartbeat), open("prod")].concat(),
+    );
     gate.forwards(Broker, open_ok());
 }
 
@@ -75,13 +81,13 @@ fn announcing(terms: Terms, product: &str, version: &str) -> TestGate {
     let product = [&b"\x07productS"[..], &long(product.as_bytes())].concat();
     let version = [&b"\x0Fproduct_versionS"[..], &long(version.as_bytes())].concat();
     gate.forwards(Client, HEADER);
-    gate.forwards(Broker, start());
+    gate.forwards(Broker, bare_start());
     gate.forwards(
         Client,
         start_ok_with(&[product, version].concat(), "PLAIN", b"\0alice\0secret"),
     );
-    gate.forwards(Broker, tune(0, 0));
-    gate.forwards(Client, [tune_ok(0, 0), open()].concat());
+    gate.forwards(Broker, tune_with(0, 0));
+    gate.forwards(Client, [tune_ok_with(0, 0), open("prod")].concat());
     gate.forwards(Broker, open_ok());
     gate.forwards(
         Client,

@@ -8,7 +8,7 @@ const TERMS: Terms = Terms::DEFAULT.limits([0, 100]);
 /// Checks the action for a delivery over the limit on channel 1.
 #[track_caller]
 fn assert_action(gate: &mut TestGate, consumer: &str, tag: u64, action: Action) {
-    gate.drops(Broker, deliver(101, consumer, tag));
+    gate.drops(Broker, delivered(101, consumer, tag));
     let expected = if action == Action::Reject {
         reject(1, tag)
     } else {
@@ -21,14 +21,14 @@ fn assert_action(gate: &mut TestGate, consumer: &str, tag: u64, action: Action) 
 #[test]
 fn a_delivery_over_the_limit_is_rejected_after_its_last_byte() {
     let mut gate = opened(TERMS);
-    gate.forwards(Broker, deliver(100, "c", 1));
-    let delivery = deliver(101, "c", 2);
+    gate.forwards(Broker, delivered(100, "c", 1));
+    let delivery = delivered(101, "c", 2);
     let (first, last) = delivery.split_at(delivery.len() - 1);
     gate.drops(Broker, first);
     gate.sends_nothing();
     gate.drops(Broker, last);
     gate.sends(Broker, reject(1, 2));
-    gate.forwards(Broker, deliver(100, "c", 3));
+    gate.forwards(Broker, delivered(100, "c", 3));
     gate.forwards(Client, ack(1, 3, true));
     assert_eq!(gate.meter.messages, [[0, 0, 0], [2, 1, 0]]);
 }
@@ -169,7 +169,7 @@ fn a_rollback_is_followed_by_the_rejects_that_it_undoes() {
     }
     gate.forwards(Client, tx(1, 20));
     // A reject that was not sent before the rollback is sent once.
-    let delivery = deliver(101, "c", 4);
+    let delivery = delivered(101, "c", 4);
     gate.drops(Broker, &delivery[..delivery.len() - 1]);
     gate.forwards(Client, tx(1, 30));
     gate.drops(Broker, &delivery[delivery.len() - 1..]);
@@ -178,7 +178,7 @@ fn a_rollback_is_followed_by_the_rejects_that_it_undoes() {
 
 #[test]
 fn a_delivery_over_the_limit_can_close_its_channel() {
-    for delivery in [deliver(101, "c", 1), Message::on(1, 101).got(1)] {
+    for delivery in [delivered(101, "c", 1), Message::on(1, 101).got(1)] {
         let mut gate = opened(Terms::DEFAULT.on_oversize(OnOversize::Detach));
         gate.forwards(Client, get(1, false).repeat(2));
         gate.drops(Broker, &delivery);
@@ -186,7 +186,7 @@ fn a_delivery_over_the_limit_can_close_its_channel() {
         gate.sends(Broker, &close);
         // The broker does not know about the close yet, and settles these messages itself.
         gate.drops(Broker, &delivery);
-        gate.forwards(Broker, deliver(100, "c", 3));
+        gate.forwards(Broker, delivered(100, "c", 3));
         gate.converts(Broker, channel_close_ok(1), &close);
         gate.drops(Client, channel_close_ok(1));
         gate.sends_nothing();
@@ -200,7 +200,7 @@ fn a_channel_is_closed_after_the_content_that_the_client_is_sending() {
     let close = channel_close(1, 406, &closed_receiving(101), false);
     let mut gate = opened(Terms::DEFAULT.on_oversize(OnOversize::Detach));
     gate.forwards(Client, message.publish_head());
-    gate.drops(Broker, deliver(101, "c", 1));
+    gate.drops(Broker, delivered(101, "c", 1));
     gate.sends_nothing();
     gate.adds(Client, message.body_in(90), close.clone());
     gate.drops(Client, message.published());
@@ -209,7 +209,7 @@ fn a_channel_is_closed_after_the_content_that_the_client_is_sending() {
     // If the broker closes the channel first, sizegate does not.
     let mut gate = opened(Terms::DEFAULT.on_oversize(OnOversize::Detach));
     gate.forwards(Client, message.publish_head());
-    gate.drops(Broker, deliver(101, "c", 1));
+    gate.drops(Broker, delivered(101, "c", 1));
     gate.forwards(Broker, channel_close(1, 404, "NOT_FOUND", false));
     gate.forwards(Client, [message.body_in(90), channel_close_ok(1)].concat());
     gate.sends_nothing();
@@ -219,7 +219,7 @@ fn a_channel_is_closed_after_the_content_that_the_client_is_sending() {
 fn a_new_limit_applies_from_the_next_delivery_on() {
     let mut gate = opened(Terms::DEFAULT.limits([0, 0]).may_change(true));
     gate.forwards(Client, consume(1, "own", true, true));
-    let delivery = deliver(101, "c", 1);
+    let delivery = delivered(101, "c", 1);
     let (first, rest) = delivery.split_at(delivery.len() - 1);
     gate.forwards(Broker, first);
     gate.replace_settings(TERMS.may_change(true));
@@ -228,7 +228,7 @@ fn a_new_limit_applies_from_the_next_delivery_on() {
     // The consumer began before there was a limit.
     assert_action(&mut gate, "own", 3, Action::Drop);
     gate.replace_settings(TERMS.mode(Mode::DryRun).may_change(true));
-    gate.forwards(Broker, deliver(101, "c", 4));
+    gate.forwards(Broker, delivered(101, "c", 4));
 }
 
 #[test]
@@ -237,7 +237,7 @@ fn a_limit_for_a_queue_applies_to_its_consumers_whatever_the_exchange() {
         receive_rules: &["address:/q=100"],
         ..TERMS.limits([0, 0])
     });
-    gate.forwards(Broker, deliver(101, "unknown", 1));
+    gate.forwards(Broker, delivered(101, "unknown", 1));
     gate.forwards(
         Client,
         [consume(1, "", false, false), consume(1, "own", false, true)].concat(),
@@ -247,5 +247,5 @@ fn a_limit_for_a_queue_applies_to_its_consumers_whatever_the_exchange() {
     assert_action(&mut gate, "amq.1", 2, Action::Reject);
     assert_action(&mut gate, "own", 3, Action::Reject);
     gate.forwards(Broker, cancel_ok(1, "amq.1"));
-    gate.forwards(Broker, deliver(101, "amq.1", 4));
+    gate.forwards(Broker, delivered(101, "amq.1", 4));
 }

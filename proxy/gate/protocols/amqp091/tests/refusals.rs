@@ -5,14 +5,14 @@ use super::*;
 #[test]
 fn a_message_of_the_limit_passes_and_one_byte_more_is_returned_after_its_last_byte() {
     let mut gate = opened(Terms::DEFAULT);
-    gate.forwards(Client, publish(100));
-    let message = publish(101);
+    gate.forwards(Client, published(100));
+    let message = published(101);
     let (first, last) = message.split_at(message.len() - 1);
     gate.drops(Client, first);
     gate.sends_nothing();
     gate.drops(Client, last);
     gate.sends(Client, returned(101));
-    gate.forwards(Client, publish(0));
+    gate.forwards(Client, published(0));
     assert_eq!(gate.refused(), [(101, Action::Reject)]);
     assert_eq!(gate.meter.messages[0], [2, 1, 0]);
     assert_eq!(gate.meter.sizes[0].sum, 201);
@@ -54,7 +54,7 @@ fn a_refusal_closes_the_channel_of_a_transaction() {
         gate.forwards(Client, tx(channel, 10));
         gate.forwards(Client, confirm_select(channel, true));
     }
-    gate.drops(Client, publish(101));
+    gate.drops(Client, published(101));
     gate.sends(Client, nack(1, 1, false));
     let close = channel_close(2, 406, &closed(101), false);
     gate.converts(Client, Message::on(2, 101).published(), close);
@@ -88,8 +88,8 @@ fn a_dry_run_reports_the_action_of_each_refusal() {
     ] {
         let terms = Terms::DEFAULT.on_oversize(on_oversize).mode(Mode::DryRun);
         let mut gate = opened(terms);
-        gate.forwards(Client, publish(101));
-        gate.forwards(Broker, deliver(101, "c", 1));
+        gate.forwards(Client, published(101));
+        gate.forwards(Broker, delivered(101, "c", 1));
         gate.sends_nothing();
         assert_eq!(gate.refused(), [(101, action); 2]);
         assert_eq!(gate.meter.messages, [[0, 0, 1]; 2]);
@@ -150,7 +150,7 @@ fn a_long_rule_is_cut_so_that_the_reason_fits_a_short_string() {
     let rule = format!("address:{}=100", "*".repeat(200)).leak();
     let terms = Terms::DEFAULT.rules(vec![&*rule].leak());
     let mut gate = opened(terms);
-    gate.drops(Client, publish(4_000));
+    gate.drops(Client, published(4_000));
     let flag = &format!("--limit {rule}")[..128];
     let text = reason(4_000).replace("--max-message-size", flag);
     gate.sends(

@@ -11,8 +11,8 @@ use crate::contract::Side;
 use crate::policy::{Mode, OnOversize};
 use peers::amqp091::broker::StrictBroker;
 use peers::amqp091::client::StrictClient;
-use peers::amqp091::words::*;
 use peers::amqp091::{Outcome, PROPERTIES};
+use wire::amqp091::*;
 
 /// An event, as random bytes. Smaller bytes make simpler events.
 type Event = [u8; 5];

@@ -34,7 +34,7 @@ fn all_consumers_are_cancelled_and_the_close_waits_even_if_the_client_leaves() {
         [cancel(1, "c", false), cancel(2, "n", false)].concat(),
     );
     assert!(gate.gate.info().is_done_with_client && gate.gate.client_left());
-    gate.drops(Broker, [deliver(10, "c", 1), cancel_ok(2, "n")].concat());
+    gate.drops(Broker, [delivered(10, "c", 1), cancel_ok(2, "n")].concat());
     assert!(gate.gate.consumer_status().may_get_jobs);
     gate.drops(Broker, cancel_ok(1, "c"));
     assert!(!gate.gate.consumer_status().may_get_jobs);
@@ -187,12 +187,12 @@ fn an_idle_worker_returns_nothing_unless_a_job_crosses_its_cancel() {
     end(&mut gate);
     gate.sent_to(Broker);
     assert!(!gate.gate.consumer_status().may_return_jobs);
-    gate.drops(Broker, deliver(10, "c", 1));
+    gate.drops(Broker, delivered(10, "c", 1));
     assert!(gate.gate.consumer_status().may_return_jobs);
 
     let mut gate = worker();
     gate.gate.shut_down(ShutdownCommand::WithholdJobs);
-    gate.drops(Broker, deliver(10, "c", 1));
+    gate.drops(Broker, delivered(10, "c", 1));
     gate.shut_down();
     assert!(gate.gate.consumer_status().may_return_jobs);
 }
@@ -220,10 +220,10 @@ fn a_consumer_that_is_named_behind_an_unfinished_upload_is_stopped_by_the_close(
 #[test]
 fn a_worker_can_reject_its_open_job_but_not_a_skipped_one() {
     let mut gate = worker();
-    gate.forwards(Broker, deliver(10, "c", 1));
+    gate.forwards(Broker, delivered(10, "c", 1));
     gate.gate
         .shut_down(ShutdownCommand::SkipJobs(JobScope::Lasting));
-    gate.drops(Broker, deliver(10, "c", 2));
+    gate.drops(Broker, delivered(10, "c", 2));
     gate.drops(Client, reject(1, 2));
     gate.forwards(Client, reject(1, 1));
 }

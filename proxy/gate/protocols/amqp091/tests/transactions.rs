@@ -29,17 +29,17 @@ fn play(terms: Terms, steps: &str) -> TestGate {
             "small" => {
                 tag += 1;
                 job = tag;
-                gate.forwards(Broker, deliver(100, object, tag));
+                gate.forwards(Broker, delivered(100, object, tag));
             }
             "large" | "again" => {
                 tag += 1;
-                let mut frames = deliver(101, object, tag);
+                let mut frames = delivered(101, object, tag);
                 frames[REDELIVERED_AT] = u8::from(verb == "again");
                 gate.drops(Broker, frames);
                 gate.sends(Broker, reject(1, tag));
             }
             "ack" => gate.forwards(Client, ack(1, job, true)),
-            "publish" => gate.forwards(Client, publish(100)),
+            "publish" => gate.forwards(Client, published(100)),
             "cancel" => gate.forwards(Client, cancel(1, object, false)),
             "commit" => gate.forwards(Client, tx(1, 20)),
             _ => panic!("{step}"),

@@ -15,7 +15,7 @@ fn a_worker_without_confirms_cannot_acknowledge_its_job_after_a_refused_result()
         let mut gate = opened(Terms::DEFAULT.limits([100, 0]));
         gate.forwards(Client, request);
         gate.forwards(Broker, answer);
-        let work = [cancel(1, "c", true), publish(101), ack(1, 1, false)].concat();
+        let work = [cancel(1, "c", true), published(101), ack(1, 1, false)].concat();
         gate.converts(
             Client,
             work,
@@ -37,7 +37,7 @@ fn a_channel_stays_open_if_it_has_confirms_or_nothing_to_acknowledge() {
     gate.forwards(Client, requests.concat());
     gate.drops(
         Client,
-        [publish(101), Message::on(2, 101).published()].concat(),
+        [published(101), Message::on(2, 101).published()].concat(),
     );
     assert_eq!(gate.refused(), [(101, Action::Reject); 2]);
 }
@@ -46,9 +46,12 @@ fn a_channel_stays_open_if_it_has_confirms_or_nothing_to_acknowledge() {
 fn action_after(terms: Terms, frames: &[Vec<u8>]) -> Action {
     let mut gate = opened(terms.limits([100, 0]));
     gate.forwards(Client, consume(1, "c", false, true));
-    gate.forwards(Broker, [1, 2, 3].map(|tag| deliver(10, "c", tag)).concat());
+    gate.forwards(
+        Broker,
+        [1, 2, 3].map(|tag| delivered(10, "c", tag)).concat(),
+    );
     gate.forwards(Client, frames.concat());
-    gate.feed(Client, &publish(101));
+    gate.feed(Client, &published(101));
     gate.refused()[0].1
 }
 
@@ -93,9 +96,9 @@ fn an_empty_queue_and_deliveries_without_acknowledgements_are_no_jobs() {
     ];
     gate.forwards(
         Broker,
-        [answers.concat(), deliver(10, "replies", 2)].concat(),
+        [answers.concat(), delivered(10, "replies", 2)].concat(),
     );
-    gate.drops(Client, publish(101));
+    gate.drops(Client, published(101));
     assert_eq!(gate.refused(), [(101, Action::Reject)]);
 }
 
@@ -103,8 +106,8 @@ fn an_empty_queue_and_deliveries_without_acknowledgements_are_no_jobs() {
 fn a_delivery_that_sizegate_has_refused_is_no_job() {
     let mut gate = opened(Terms::DEFAULT.limits([100, 100]));
     gate.forwards(Client, consume(1, "c", false, true));
-    gate.feed(Broker, &deliver(101, "c", 1));
-    gate.feed(Client, &publish(101));
+    gate.feed(Broker, &delivered(101, "c", 1));
+    gate.feed(Client, &published(101));
     assert_eq!(gate.refused(), [(101, Action::Reject); 2]);
 }
 
@@ -117,8 +120,8 @@ fn after_a_refused_result(
 ) -> TestGate {
     let mut gate = announcing(terms.limits([100, 0]), product, "1");
     gate.forwards(Client, requests.concat());
-    (1..=jobs).for_each(|tag| gate.forwards(Broker, deliver(10, "c", tag)));
-    gate.drops(Client, publish(101));
+    (1..=jobs).for_each(|tag| gate.forwards(Broker, delivered(10, "c", tag)));
+    gate.drops(Client, published(101));
     gate
 }
 
@@ -245,7 +248,7 @@ fn the_hint_names_the_job_only_if_one_is_open() {
 fn a_second_job_behind_a_held_nack_keeps_the_channel_open() {
     let mut gate = after_a_refused_result(Terms::DEFAULT, "any", &one_at_a_time(), 1);
     gate.forwards(Client, worker("d"));
-    gate.forwards(Broker, deliver(10, "d", 2));
+    gate.forwards(Broker, delivered(10, "d", 2));
     gate.forwards(Client, ack(1, 1, false));
 }
 
@@ -255,7 +258,7 @@ fn a_worker_that_waits_for_its_nack_keeps_its_channel_and_waits_only_once() {
     gate.sends_nothing();
     gate.tick();
     gate.sends(Client, nack(1, 1, false));
-    gate.drops(Client, publish(102));
+    gate.drops(Client, published(102));
     gate.sends(Client, nack(1, 2, false));
     gate.forwards(Client, ack(1, 0, true));
 }
@@ -276,13 +279,13 @@ fn no_nack_is_held_without_a_job_for_aiormq_or_against_the_operators_choice() {
 #[test]
 fn confirms_pass_a_held_nack_one_by_one_up_to_a_ceiling() {
     let mut gate = after_a_refused_result(Terms::DEFAULT, "any", &one_at_a_time(), 1);
-    gate.forwards(Client, publish(10).repeat(2));
+    gate.forwards(Client, published(10).repeat(2));
     gate.converts(
         Broker,
         ack(1, 2, true),
         [ack(1, 2, false), ack(1, 3, false)].concat(),
     );
-    gate.forwards(Client, publish(10).repeat(1_023));
+    gate.forwards(Client, published(10).repeat(1_023));
     gate.converts(
         Broker,
         ack(1, 1_025, true),
@@ -302,7 +305,7 @@ fn a_job_is_open_for_a_shutdown_until_its_acknowledgement_counts() {
     ] {
         let mut gate = opened(Terms::DEFAULT.limits([0, 0]));
         gate.forwards(Client, consume(1, "c", no_ack, true));
-        gate.forwards(Broker, deliver(10, "c", 1));
+        gate.forwards(Broker, delivered(10, "c", 1));
         gate.forwards(Client, frames.concat());
         assert_eq!(
             gate.gate.consumer_status().has_open_jobs,
@@ -324,10 +327,14 @@ fn only_further_jobs_are_skipped_before_a_shutdown_and_none_is_acknowledged() {
         gate.forwards(Client, requests.concat());
         gate.gate
             .shut_down(ShutdownCommand::SkipJobs(JobScope::Lasting));
-        let jobs = [deliver(10, "c", 1), Message::on(1, 10).got(2)].concat();
-        let others = [deliver(10, "n", 3), method(1, (60, 11), &[])].concat();
+        let jobs = [delivered(10, "c", 1), Message::on(1, 10).got(2)].concat();
+        let others = [delivered(10, "n", 3), method(1, (60, 11), &[])].concat();
         gate.converts(Broker, [jobs, others.clone()].concat(), others);
-        gate.converts(Client, [ack(1, 0, true), publish(10)].concat(), publish(10));
+        gate.converts(
+            Client,
+            [ack(1, 0, true), published(10)].concat(),
+            published(10),
+        );
         assert!(!gate.gate.consumer_status().has_open_jobs && gate.refused().is_empty());
     }
 }
@@ -340,8 +347,8 @@ fn the_deliveries_of_a_temporary_queue_are_skipped_only_for_a_worker() {
     #[rustfmt::skip]
     let table = [
         (exclusive, heartbeat(), Lasting, false),
-        (exclusive, [declare_other, publish(10)].concat(), AlsoShareable, false),
-        (exclusive | auto_delete, publish(10), AlsoShareable, false),
+        (exclusive, [declare_other, published(10)].concat(), AlsoShareable, false),
+        (exclusive | auto_delete, published(10), AlsoShareable, false),
         (exclusive, worker("c"), Lasting, true),
         (exclusive, get(1, false), Lasting, true),
         (auto_delete, heartbeat(), Lasting, false),
@@ -368,7 +375,6 @@ fn the_deliveries_of_a_temporary_queue_are_skipped_only_for_a_worker() {
 
 #[test]
 fn only_a_delivery_from_a_temporary_queue_is_no_lasting_job() {
-    let short = |text: &str| [&[text.len() as u8], text.as_bytes()].concat();
     #[rustfmt::skip]
     let table: [(_, u8, _, &[_], _); 9] = [
         // The declared name, its bits, the name in the answer, and the queues of the consumers.
@@ -399,7 +405,7 @@ fn only_a_delivery_from_a_temporary_queue_is_no_lasting_job() {
                 ),
             );
         }
-        gate.forwards(Broker, deliver(10, "c", 1));
+        gate.forwards(Broker, delivered(10, "c", 1));
         assert_eq!(
             gate.gate.consumer_status().is_worker,
             lasts,

@@ -121,7 +121,7 @@ fn answers_follow_the_changed_connack() {
         let connect = connect(V5, &[], 2, &[]);
         gate.converts(
             Client,
-            [&connect[..], &publish(V5, 1, 1, 501)].concat(),
+            [&connect[..], &publish_of(V5, 1, 1, 501)].concat(),
             &connect,
         );
         let answer = [&connack_with(0, &maximum(500))[..], &answer].concat();
@@ -170,10 +170,14 @@ fn a_client_that_leaves_at_a_delivery_over_the_advertised_limit_is_advertised_no
     let (left, nothing) = (Ending::by(Client, Reason::Reset), |_: &mut TestGate| {});
     let sends = |packet: Vec<u8>| move |gate: &mut TestGate| gate.forwards(Client, &packet);
     for qos in [0, 1, 2] {
-        let long = publish(V5, qos, 7, 501);
+        let long = publish_of(V5, qos, 7, 501);
         assert!(!advertises_after(&long, nothing, left));
         assert!(!advertises_after(&long, sends(ack(0x40, 6)), left));
-        assert!(advertises_after(&publish(V5, qos, 7, 500), nothing, left));
+        assert!(advertises_after(
+            &publish_of(V5, qos, 7, 500),
+            nothing,
+            left
+        ));
         assert!(advertises_after(
             &long,
             nothing,
@@ -190,15 +194,15 @@ fn a_client_that_leaves_at_a_delivery_over_the_advertised_limit_is_advertised_no
 #[test]
 fn a_client_without_an_id_that_leaves_at_a_delivery_changes_nothing_for_others() {
     let settings = TERMS.settings();
-    let without_id = [&string("MQTT")[..], &[V5, 2, 0, 60, 0], &string("")].concat();
-    let assigned_id = [&[0x12][..], &string("auto-1")].concat();
+    let without_id = [&text("MQTT")[..], &[V5, 2, 0, 60, 0], &text("")].concat();
+    let assigned_id = [&[0x12][..], &text("auto-1")].concat();
     for _ in 0..2 {
         let mut gate = TERMS.open_with("mqtt", &settings);
         gate.forwards(Client, packet(0x10, &without_id));
         gate.feed(Broker, &connack_with(0, &assigned_id));
         gate.sent_to(Client);
         assert_eq!(gate.gate.info().advertised, Some(500));
-        gate.forwards(Broker, publish(V5, 0, 0, 501));
+        gate.forwards(Broker, publish_of(V5, 0, 0, 501));
         gate.gate
             .handle_event(RelayEvent::Ended(Ending::by(Client, Reason::Reset)));
         let notice = gate.take_notice();

@@ -7,7 +7,7 @@ use crate::contract::Outline;
 fn aliased(topic: &str, alias: u8, payload: &[u8]) -> Vec<u8> {
     packet(
         0x30,
-        &[&string(topic)[..], &[3, 0x23, 0, alias], payload].concat(),
+        &[&text(topic)[..], &[3, 0x23, 0, alias], payload].concat(),
     )
 }
 
@@ -100,7 +100,7 @@ fn with_long_properties(topic: &str, payload: &[u8]) -> Vec<u8> {
     let properties = [user_property(1_000), vec![0x23, 0, 1], user_property(1_000)].concat();
     packet(
         0x32,
-        &[&string(topic)[..], &[0, 7], &sized(&properties), payload].concat(),
+        &[&text(topic)[..], &[0, 7], &sized(&properties), payload].concat(),
     )
 }
 
@@ -162,7 +162,7 @@ fn an_answer_is_not_sent_within_long_properties() {
     let mut gate = accepting_aliases(terms);
     let long = with_long_properties("new", b"y");
     gate.feed(Broker, &long[..1_500]);
-    gate.drops(Client, publish(V5, 1, 10, 101));
+    gate.drops(Client, publish_of(V5, 1, 10, 101));
     gate.feed(Broker, &long[1_500..]);
     gate.sends(Client, [long, refusal(0x40, 10, 101)].concat());
 }
@@ -185,14 +185,14 @@ fn an_inserted_topic_counts_towards_the_input_before_the_connack() {
     for room in 100..200 {
         let terms = Terms::DEFAULT.max_control_size(512).limits([400, 0]);
         let mut gate = new(terms);
-        let filler = publish(V5, 0, 0, 512 - connect.len() - room);
+        let filler = publish_of(V5, 0, 0, 512 - connect.len() - room);
         gate.feed(
             Client,
             &[&connect[..], &aliased("a/topic", 1, &[0; 500]), &filler].concat(),
         );
         // This message has 127 bytes, and 8 more with its topic.
         gate.feed(Client, &aliased("", 1, &[0; 119]));
-        gate.feed(Client, &publish(V5, 0, 0, 20));
+        gate.feed(Client, &publish_of(V5, 0, 0, 20));
         assert!(gate.sent_to(Broker).len() <= 512);
     }
 }

@@ -7,12 +7,7 @@ use crate::protocols::mqtt::refuse::Answers;
 #[test]
 fn the_client_is_claimed_by_its_connect_and_accepted_by_the_connack() {
     let mut gate = new(Terms::DEFAULT);
-    let connect = connect(
-        V311,
-        &[],
-        0xC2,
-        &[string("alice"), string("secret")].concat(),
-    );
+    let connect = connect(V311, &[], 0xC2, &[text("alice"), text("secret")].concat());
     let (first, last) = connect.split_at(connect.len() - 1);
     gate.drops(Client, first);
     assert_eq!(gate.gate.info().phase, Phase::Unidentified);
@@ -27,16 +22,16 @@ fn the_client_is_claimed_by_its_connect_and_accepted_by_the_connack() {
 #[test]
 fn refusals_follow_the_connack_and_are_dropped_if_the_broker_refuses_the_client() {
     let connect = connect(V5, &[], 2, &[]);
-    let small = publish(V5, 0, 0, 60);
+    let small = publish_of(V5, 0, 0, 60);
     for (code, refusals) in [
         (0, [refusal(0x40, 1, 101), refusal(0x50, 3, 102)].concat()),
         (0x87, vec![]),
     ] {
         let mut gate = new(Terms::DEFAULT);
         let messages = [
-            publish(V5, 1, 1, 101),
+            publish_of(V5, 1, 1, 101),
             small.clone(),
-            publish(V5, 2, 3, 102),
+            publish_of(V5, 2, 3, 102),
         ]
         .concat();
         gate.converts(
@@ -49,7 +44,7 @@ fn refusals_follow_the_connack_and_are_dropped_if_the_broker_refuses_the_client(
         gate.forwards(Broker, &auth);
         gate.forwards(Client, &auth);
         gate.adds(Broker, connack(V5, code), refusals);
-        gate.drops(Client, publish(V5, 1, 4, 101));
+        gate.drops(Client, publish_of(V5, 1, 4, 101));
         assert_eq!(gate.sent_to(Client).is_empty(), code != 0);
     }
 }
@@ -60,7 +55,7 @@ fn the_input_before_the_connack_has_a_limit() {
     let connect = connect(V5, &[], 2, &[]);
     for (code, passes) in [(0, true), (0x86, false)] {
         let mut gate = new(terms);
-        let messages = publish(V5, 0, 0, 100).repeat(10);
+        let messages = publish_of(V5, 0, 0, 100).repeat(10);
         // The CONNECT has 16 bytes. With five messages that makes 516.
         let first = [&connect[..], &messages[..400]].concat();
         gate.converts(Client, [&connect[..], &messages].concat(), first);
@@ -70,7 +65,7 @@ fn the_input_before_the_connack_has_a_limit() {
         assert_eq!(gate.meter.messages[0], [if passes { 10 } else { 4 }, 0, 0]);
     }
     let mut gate = new(terms);
-    gate.forwards(Client, [&connect[..], &publish(V5, 0, 0, 496)].concat());
+    gate.forwards(Client, [&connect[..], &publish_of(V5, 0, 0, 496)].concat());
 }
 
 #[test]
@@ -78,7 +73,7 @@ fn a_client_with_many_answers_to_come_is_not_read() {
     let mut gate = new(Terms::DEFAULT);
     gate.forwards(Client, connect(V311, &[], 2, &[]));
     for _ in 0..2 * Answers::CEILING {
-        gate.drops(Client, publish(V311, 1, 1, 101));
+        gate.drops(Client, publish_of(V311, 1, 1, 101));
     }
     assert!(gate.waits(Client));
     assert_eq!(gate.refused().len(), Answers::CEILING);
@@ -97,7 +92,7 @@ fn packets_of_the_broker_wait_for_the_connect() {
     // A refusal to the broker waits for the CONNACK.
     let mut gate = new(Terms::DEFAULT);
     gate.forwards(Client, connect(V311, &[], 2, &[]));
-    gate.drops(Broker, publish(V311, 1, 1, 101));
+    gate.drops(Broker, publish_of(V311, 1, 1, 101));
     gate.forwards(Broker, connack(V311, 0));
     gate.sends(Broker, ack(0x40, 1));
 }

@@ -23,8 +23,8 @@ fn close_and_detach_disconnect_the_client_at_the_first_bytes_of_the_message() {
             ] {
                 let terms = Terms::DEFAULT.on_oversize(on_oversize);
                 let mut gate = connected(terms, level);
-                let small = publish(level, 0, 0, 100);
-                let input = [&small[..], &publish(level, 1, 10, 1_000)[..20]].concat();
+                let small = publish_of(level, 0, 0, 100);
+                let input = [&small[..], &publish_of(level, 1, 10, 1_000)[..20]].concat();
                 gate.feed(from, &input);
                 let reason = reason(1_000).replace("--max-message-size", flag);
                 let last = if level == V5 {
@@ -51,9 +51,9 @@ fn a_disconnect_waits_for_earlier_acknowledgements_but_not_for_ever() {
         let mut gate = connected(CLOSE, V5);
         gate.forwards(
             Client,
-            [publish(V5, 1, 1, 50), publish(V5, 1, 2, 50)].concat(),
+            [publish_of(V5, 1, 1, 50), publish_of(V5, 1, 2, 50)].concat(),
         );
-        gate.drops(Client, publish(V5, 1, 3, 101));
+        gate.drops(Client, publish_of(V5, 1, 3, 101));
         gate.forwards(Broker, ack(0x40, 1));
         assert_eq!(gate.ending(Broker), None);
         if is_answered {
@@ -69,9 +69,9 @@ fn a_disconnect_waits_for_earlier_acknowledgements_but_not_for_ever() {
 #[test]
 fn a_disconnect_waits_for_the_end_of_a_packet_and_for_the_connack() {
     let mut gate = connected(CLOSE, V5);
-    let message = publish(V5, 0, 0, 90);
+    let message = publish_of(V5, 0, 0, 90);
     gate.forwards(Broker, &message[..40]);
-    gate.drops(Client, publish(V5, 0, 0, 101));
+    gate.drops(Client, publish_of(V5, 0, 0, 101));
     gate.sends(Client, b"");
     gate.adds(Broker, &message[40..], disconnect(&reason(101)));
 
@@ -88,7 +88,7 @@ fn a_disconnect_waits_for_the_end_of_a_packet_and_for_the_connack() {
         let mut gate = new(CLOSE);
         gate.converts(
             Client,
-            [&connect[..], &publish(V5, 0, 0, 101)].concat(),
+            [&connect[..], &publish_of(V5, 0, 0, 101)].concat(),
             &connect,
         );
         gate.sends(Client, b"");
@@ -100,7 +100,7 @@ fn a_disconnect_waits_for_the_end_of_a_packet_and_for_the_connack() {
     let reason = reason(102).replace("--max-message-size", "--max-receive-size");
     gate.converts(
         Broker,
-        publish(V5, 0, 0, 102),
+        publish_of(V5, 0, 0, 102),
         refusing_connack(0x95, &reason),
     );
 }
@@ -111,10 +111,10 @@ fn a_will_over_the_limit_is_refused_with_the_connect() {
     for level in LEVELS {
         // 20 bytes in all versions.
         let head = match level {
-            V5 => [sized(&user_property(11)), string("w/will")].concat(),
-            _ => string("w/will/of/mqtt/3.1"),
+            V5 => [sized(&user_property(11)), text("w/will")].concat(),
+            _ => text("w/will/of/mqtt/3.1"),
         };
-        let will = [head, string(&"p".repeat(79))].concat();
+        let will = [head, text(&"p".repeat(79))].concat();
         let connect = connect(level, &[], 0x06, &will);
         for (message_size, size) in [(MessageSize::Packet, 101), (MessageSize::Payload, 79)] {
             let terms = |limit| Terms::DEFAULT.limits([limit, 0]).message_size(message_size);
@@ -180,22 +180,22 @@ fn a_control_packet_over_the_control_size_ends_the_connection() {
 fn nothing_is_sent_after_the_disconnect_of_a_side() {
     for level in LEVELS {
         let mut gate = connected(Terms::DEFAULT, level);
-        let refused = publish(level, 1, 11, 1_000);
+        let refused = publish_of(level, 1, 11, 1_000);
         gate.drops(Broker, &refused[..500]);
-        let small = publish(level, 0, 0, 50);
+        let small = publish_of(level, 0, 0, 50);
         gate.converts(
             Client,
             [&small[..], &[0xE0, 0], &small].concat(),
             [&small[..], &[0xE0, 0]].concat(),
         );
         gate.drops(Broker, &refused[500..]);
-        gate.drops(Client, publish(level, 1, 1, 101));
+        gate.drops(Client, publish_of(level, 1, 1, 101));
         gate.shut_down();
         gate.sends_nothing();
     }
     let mut gate = connected(Terms::DEFAULT, V5);
     gate.forwards(Broker, [0xE0, 1, 0x8B]);
-    gate.drops(Client, publish(V5, 1, 1, 101));
+    gate.drops(Client, publish_of(V5, 1, 1, 101));
     gate.sends(Client, b"");
 }
 
@@ -243,7 +243,7 @@ fn the_first_close_is_kept_for_the_log_with_its_reason() {
 
 #[test]
 fn a_server_reference_is_forwarded_and_noticed() {
-    let reference = sized(&[vec![0x1C], string("a:1883 b")].concat());
+    let reference = sized(&[vec![0x1C], text("a:1883 b")].concat());
     let mut connecting = new(Terms::DEFAULT);
     connecting.forwards(Client, connect(V5, &[], 0, &[]));
     for (mut gate, redirect) in [

@@ -26,7 +26,7 @@ fn a_packet_that_hides_the_next_messages_ends_the_connection() {
         ),
         (connect(V5, &[], 2, &[]), "second CONNECT on one connection"),
     ] {
-        let small = publish(V5, 1, 1, 50);
+        let small = publish_of(V5, 1, 1, 50);
         let input = [&small[..], &input, &small].concat();
         let mut gate = connected(Terms::DEFAULT, V5);
         gate.converts(Client, &input, &small);
@@ -75,7 +75,7 @@ fn the_receiver_judges_packets_that_hide_no_message() {
         for level in LEVELS {
             for from in [Client, Broker] {
                 let mut gate = connected(Terms::DEFAULT, level);
-                gate.forwards(from, [&input[..], &publish(level, 0, 0, 50)].concat());
+                gate.forwards(from, [&input[..], &publish_of(level, 0, 0, 50)].concat());
                 assert_eq!(gate.meter.reports, [], "{what}");
             }
         }

@@ -11,7 +11,7 @@ mod receiving;
 mod refusals;
 mod schedule;
 
-use peers::mqtt::{ack, packet, sized, string};
+use wire::mqtt::{ack, packet, sized, text};
 
 use super::{MessageSize, VhostSource};
 use crate::contract::Side::{Broker, Client};
@@ -49,13 +49,13 @@ fn connected_with(terms: Terms, level: u8, properties: &[u8], resumes: bool) -> 
 /// A CONNECT with the client id `c`, these properties (MQTT 5.0 only) and connect flags, and this after
 /// the client id.
 fn connect(level: u8, properties: &[u8], flags: u8, payload: &[u8]) -> Vec<u8> {
-    let name = string(if level == V31 { "MQIsdp" } else { "MQTT" });
+    let name = text(if level == V31 { "MQIsdp" } else { "MQTT" });
     let properties = if level == V5 {
         sized(properties)
     } else {
         Vec::new()
     };
-    let head = [&name[..], &[level, flags, 0, 60], &properties, &string("c")].concat();
+    let head = [&name[..], &[level, flags, 0, 60], &properties, &text("c")].concat();
     packet(0x10, &[&head, payload].concat())
 }
 
@@ -66,7 +66,7 @@ fn connack(level: u8, code: u8) -> Vec<u8> {
 
 /// A PUBLISH to `t/x` with these flags, whose complete packet has `len` bytes.
 fn publish_with(level: u8, flags: u8, id: u16, len: usize) -> Vec<u8> {
-    let mut head = string("t/x");
+    let mut head = text("t/x");
     if flags & 0b110 != 0 {
         head.extend(id.to_be_bytes());
     }
@@ -81,7 +81,7 @@ fn publish_with(level: u8, flags: u8, id: u16, len: usize) -> Vec<u8> {
         .expect("a possible length")
 }
 
-fn publish(level: u8, qos: u8, id: u16, len: usize) -> Vec<u8> {
+fn publish_of(level: u8, qos: u8, id: u16, len: usize) -> Vec<u8> {
     publish_with(level, qos << 1, id, len)
 }
 
@@ -94,7 +94,7 @@ fn ack_code(level: u8, first: u8, id: u16, code: u8) -> Vec<u8> {
 
 /// A packet of MQTT 5.0 that ends with a reason string.
 fn with_reason(first: u8, body: &[u8], reason: &str) -> Vec<u8> {
-    let property = [vec![0x1F], string(reason)].concat();
+    let property = [vec![0x1F], text(reason)].concat();
     packet(first, &[body, &sized(&property)].concat())
 }
 
@@ -110,7 +110,7 @@ fn reason(size: usize) -> String {
 
 /// A User Property of this length.
 fn user_property(len: usize) -> Vec<u8> {
-    [vec![0x26], string(""), string(&"v".repeat(len - 5))].concat()
+    [vec![0x26], text(""), text(&"v".repeat(len - 5))].concat()
 }
 
 /// Maximum Packet Size.

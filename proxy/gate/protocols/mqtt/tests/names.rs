@@ -5,7 +5,7 @@ use super::*;
 
 /// Connects a client of MQTT 5.0 with this user name.
 fn log_in(gate: &mut TestGate, user: Option<&str>) {
-    let (flags, payload) = user.map_or((2, Vec::new()), |user| (0x82, string(user)));
+    let (flags, payload) = user.map_or((2, Vec::new()), |user| (0x82, text(user)));
     gate.forwards(Client, connect(V5, &[], flags, &payload));
     gate.forwards(Broker, connack(V5, 0));
 }
@@ -13,7 +13,7 @@ fn log_in(gate: &mut TestGate, user: Option<&str>) {
 /// The largest of some sizes that passes.
 fn largest(gate: &mut TestGate) -> usize {
     let passes = |&size: &usize| {
-        gate.feed(Client, &publish(V5, 0, 0, size));
+        gate.feed(Client, &publish_of(V5, 0, 0, size));
         !gate.sent_to(Broker).is_empty()
     };
     [50, 100, 101, 150, 200, 300]
@@ -94,7 +94,7 @@ fn a_rule_for_a_topic_applies_to_each_message_also_with_an_alias_and_to_the_will
     let rules = &["address:big=300", "address:small=20"];
     let terms = Terms::DEFAULT.rules(rules).receive_rules(rules);
     let message = |topic: &str, len| {
-        let head = [&string(topic)[..], &[3, 0x23, 0, 1]].concat();
+        let head = [&text(topic)[..], &[3, 0x23, 0, 1]].concat();
         packet(0x30, &[head, vec![b'p'; len]].concat())
     };
     for from in [Client, Broker] {
@@ -109,7 +109,7 @@ fn a_rule_for_a_topic_applies_to_each_message_also_with_an_alias_and_to_the_will
         }
     }
     for (topic, passes) in [("big", true), ("small", false)] {
-        let will = [&[0][..], &string(topic), &string(&"p".repeat(150))].concat();
+        let will = [&[0][..], &text(topic), &text(&"p".repeat(150))].concat();
         let connect = connect(V5, &[], 0x06, &will);
         new(terms).converts(Client, &connect, if passes { &connect[..] } else { b"" });
     }
@@ -118,7 +118,7 @@ fn a_rule_for_a_topic_applies_to_each_message_also_with_an_alias_and_to_the_will
 #[test]
 fn a_refusal_names_the_rule_and_is_counted_under_the_labels_of_the_client() {
     let mut gate = logged_in(UserName, "prod:alice", "group:prod/devs=150 vhost:*=120");
-    gate.drops(Client, publish(V5, 1, 9, 200));
+    gate.drops(Client, publish_of(V5, 1, 9, 200));
     let text = "Message size exceeded: 200 bytes, limit 150, set by --limit group:prod/devs=150";
     gate.sends(Client, with_reason(0x40, &[0, 9, 0x97], text));
     let limits = gate.gate.limits().expect("the limits of the client");
@@ -136,5 +136,5 @@ fn an_assigned_client_id_names_the_client_and_matches_no_rule() {
     gate.forwards(Broker, packet(0x20, b"\0\0\x07\x12\0\x04auto"));
     assert_eq!(gate.gate.identity().client, Some("auto"));
     gate.replace_settings(terms);
-    gate.forwards(Client, publish(V5, 0, 0, 100));
+    gate.forwards(Client, publish_of(V5, 0, 0, 100));
 }

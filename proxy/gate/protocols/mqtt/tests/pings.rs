@@ -6,7 +6,7 @@ use crate::contract::RelayEvent;
 #[test]
 fn an_mqtt_client_gets_one_answer_for_each_of_its_own_pings() {
     let mut gate = connected(Terms::DEFAULT, V311);
-    let message = publish(V311, 0, 0, 2_000);
+    let message = publish_of(V311, 0, 0, 2_000);
     gate.drops(Client, &message);
     gate.tick();
     gate.sends(Broker, PINGREQ);
@@ -40,13 +40,7 @@ fn unheard(level: u8, id: &str, has_paused: bool) -> TestGate {
         Client,
         packet(
             0x10,
-            &[
-                &string("MQTT")[..],
-                &[level, 2, 0, 40],
-                properties,
-                &string(id),
-            ]
-            .concat(),
+            &[&text("MQTT")[..], &[level, 2, 0, 40], properties, &text(id)].concat(),
         ),
     );
     gate.forwards(Broker, connack(level, 0));

@@ -11,7 +11,7 @@ fn the_broker_gets_an_error_in_puback_and_a_success_in_pubrec() {
             (2, ack(0x50, 10)),
         ] {
             let mut gate = connected(Terms::DEFAULT, level);
-            let message = publish(level, qos, 10, 1_000);
+            let message = publish_of(level, qos, 10, 1_000);
             gate.drops(Broker, &message[..999]);
             gate.sends(Broker, b"");
             gate.drops(Broker, &message[999..]);
@@ -30,7 +30,7 @@ fn the_broker_gets_an_error_in_puback_and_a_success_in_pubrec() {
 #[test]
 fn a_client_that_may_use_a_queue_of_emqx_acknowledges_with_a_success() {
     let subscribe = |filters: &[&str]| {
-        let filters = filters.iter().flat_map(|it| [string(it), vec![1]].concat());
+        let filters = filters.iter().flat_map(|it| [text(it), vec![1]].concat());
         packet(0x82, &[vec![0, 1, 0], Vec::from_iter(filters)].concat())
     };
     let (long, without_sharing) = ("t".repeat(5_000), [0x2A, 0]);
@@ -50,7 +50,7 @@ fn a_client_that_may_use_a_queue_of_emqx_acknowledges_with_a_success() {
         let request = subscribe(filters);
         request.chunks(7).for_each(|piece| gate.feed(Client, piece));
         gate.sends(Broker, request);
-        gate.drops(Broker, publish(V5, 1, 10, 1_000));
+        gate.drops(Broker, publish_of(V5, 1, 10, 1_000));
         let answer = match code {
             0 => ack(0x40, 10),
             code => ack_code(V5, 0x40, 10, code),
@@ -63,11 +63,11 @@ fn a_client_that_may_use_a_queue_of_emqx_acknowledges_with_a_success() {
 fn properties_that_the_broker_adds_do_not_count() {
     // Two clients with the same limit can send each other messages of any size within it.
     let payload = [b'p'; 120];
-    let v311 = |topic: &str| packet(0x32, &[&string(topic)[..], &[0, 1], &payload].concat());
+    let v311 = |topic: &str| packet(0x32, &[&text(topic)[..], &[0, 1], &payload].concat());
     let v5 = |topic: &str, properties: &[u8]| {
         packet(
             0x32,
-            &[&string(topic)[..], &[0, 1], &sized(properties), &payload].concat(),
+            &[&text(topic)[..], &[0, 1], &sized(properties), &payload].concat(),
         )
     };
     let own = [0x26, 0, 1, b'k', 0, 1, b'v'];
@@ -109,11 +109,11 @@ fn a_packet_over_the_clients_own_maximum_is_dropped_whatever_is_configured() {
         let mut gate = connected_with(terms, V5, &maximum(129), false);
         gate.forwards(
             Broker,
-            [publish(V5, 0, 0, 129), publish(V5, 1, 9, 129)].concat(),
+            [publish_of(V5, 0, 0, 129), publish_of(V5, 1, 9, 129)].concat(),
         );
         gate.drops(
             Broker,
-            [publish(V5, 0, 0, 131), publish(V5, 1, 10, 131)].concat(),
+            [publish_of(V5, 0, 0, 131), publish_of(V5, 1, 10, 131)].concat(),
         );
         gate.adds(Client, ack(0x40, 9), ack_code(V5, 0x40, 10, 0x97));
         assert_eq!(gate.refused(), [(131, Action::Drop), (131, Action::Reject)]);
@@ -136,9 +136,9 @@ fn a_refusal_waits_for_the_clients_acknowledgements_of_earlier_messages() {
     ] {
         let mut gate = connected(Terms::DEFAULT, V5);
         // Messages with another QoS do not count.
-        gate.forwards(Broker, publish(V5, 3 - qos, 9, 60));
+        gate.forwards(Broker, publish_of(V5, 3 - qos, 9, 60));
         for (id, len) in [(1, 60), (2, 60), (3, 102), (4, 60), (5, 102)] {
-            gate.feed(Broker, &publish(V5, qos, id, len));
+            gate.feed(Broker, &publish_of(V5, qos, id, len));
         }
         // A client may also acknowledge out of order, or messages that it was never sent.
         gate.forwards(
@@ -155,9 +155,9 @@ fn a_refusal_waits_for_the_clients_acknowledgements_of_earlier_messages() {
 #[test]
 fn an_incomplete_header_of_the_client_does_not_delay_a_refusal() {
     let mut gate = connected(Terms::DEFAULT, V311);
-    let message = publish(V311, 0, 0, 90);
+    let message = publish_of(V311, 0, 0, 90);
     gate.drops(Client, &message[..3]);
-    gate.drops(Broker, publish(V311, 1, 10, 101));
+    gate.drops(Broker, publish_of(V311, 1, 10, 101));
     gate.sends(Broker, ack(0x40, 10));
     gate.converts(Client, &message[3..], &message);
 }
@@ -166,11 +166,11 @@ fn an_incomplete_header_of_the_client_does_not_delay_a_refusal() {
 fn a_new_limit_applies_from_the_next_message_on() {
     for level in LEVELS {
         let mut gate = connected(Terms::DEFAULT.limits([0, 0]).may_change(true), level);
-        let message = publish(level, 1, 10, 1_000);
+        let message = publish_of(level, 1, 10, 1_000);
         gate.forwards(Broker, &message[..999]);
         gate.replace_settings(Terms::DEFAULT.may_change(true));
         gate.forwards(Broker, &message[999..]);
-        gate.drops(Broker, publish(level, 1, 11, 1_000));
+        gate.drops(Broker, publish_of(level, 1, 11, 1_000));
         // The client acknowledges the first message before sizegate acknowledges the second one.
         gate.sends(Broker, b"");
         let puback = ack(0x40, 10);
@@ -181,5 +181,5 @@ fn a_new_limit_applies_from_the_next_message_on() {
 #[test]
 fn a_dry_run_forwards_a_packet_over_the_clients_own_maximum() {
     let terms = Terms::DEFAULT.limits([0, 0]).mode(Mode::DryRun);
-    connected_with(terms, V5, &maximum(200), false).forwards(Broker, publish(V5, 1, 2, 500));
+    connected_with(terms, V5, &maximum(200), false).forwards(Broker, publish_of(V5, 1, 2, 500));
 }

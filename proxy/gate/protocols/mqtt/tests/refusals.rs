@@ -7,7 +7,7 @@ fn a_message_of_the_limit_passes_and_one_byte_more_does_not() {
     // The remaining length needs one more byte from 128, 16,384 and 2,097,152 on.
     for (remaining, header) in [(127, 2), (128, 3), (16_383, 3), (16_384, 4), (2_097_152, 5)] {
         let len = remaining + header;
-        let message = publish(V311, 1, 7, len);
+        let message = publish_of(V311, 1, 7, len);
         for (message_size, size) in [
             (MessageSize::Packet, len),
             (MessageSize::RemainingLength, remaining),
@@ -29,7 +29,7 @@ fn a_message_of_the_limit_passes_and_one_byte_more_does_not() {
 fn properties_count_only_if_the_payload_is_not_the_size() {
     let message = |properties: usize, payload| {
         let properties = vec![user_property(50_005); properties].concat();
-        let head = [string("t"), sized(&properties)].concat();
+        let head = [text("t"), sized(&properties)].concat();
         packet(0x30, &[head, vec![0; payload]].concat())
     };
     // Properties of more than 128 KiB count, because they could hide any payload.
@@ -50,7 +50,7 @@ fn mqtt_5_refuses_with_quota_exceeded_and_a_reason_and_mqtt_3_acknowledges() {
     for level in LEVELS {
         for (qos, first) in [(0, 0), (1, 0x40), (2, 0x50)] {
             let mut gate = connected(Terms::DEFAULT, level);
-            let message = publish(level, qos, 10, 1_000);
+            let message = publish_of(level, qos, 10, 1_000);
             gate.drops(Client, &message[..999]);
             assert_eq!(gate.undecided(Client), 0, "nothing is kept");
             gate.sends(Client, b"");
@@ -74,11 +74,11 @@ fn mqtt_5_refuses_with_quota_exceeded_and_a_reason_and_mqtt_3_acknowledges() {
 #[test]
 fn an_answer_is_sent_between_two_packets() {
     for (from, message) in [
-        (Client, publish(V311, 1, 10, 101)),
-        (Broker, publish(V311, 1, 10, 101)),
+        (Client, publish_of(V311, 1, 10, 101)),
+        (Broker, publish_of(V311, 1, 10, 101)),
     ] {
         let mut gate = connected(Terms::DEFAULT, V311);
-        let other = publish(V311, 0, 0, 90);
+        let other = publish_of(V311, 0, 0, 90);
         gate.forwards(from.other(), &other[..40]);
         gate.drops(from, message);
         gate.sends(from, b"");
@@ -98,7 +98,7 @@ fn a_reason_string_is_left_out_if_the_client_declined_it_or_it_does_not_fit() {
         (maximum(4), &[0xE0, 1, 0x95]),
     ] {
         let mut gate = connected_with(Terms::DEFAULT, V5, &properties, false);
-        gate.drops(Client, publish(V5, 1, 10, 101));
+        gate.drops(Client, publish_of(V5, 1, 10, 101));
         gate.sends(Client, answer);
         assert_eq!(gate.ending(Broker).is_some(), answer[0] == 0xE0);
         assert_eq!(gate.gate.info().exceeded.is_some(), answer[0] == 0xE0);
@@ -110,7 +110,7 @@ fn sizegate_answers_the_pubrel_of_a_refused_message_once() {
     for level in LEVELS {
         for from in [Client, Broker] {
             let mut gate = connected(Terms::DEFAULT, level);
-            gate.drops(from, publish(level, 2, 10, 102));
+            gate.drops(from, publish_of(level, 2, 10, 102));
             gate.sent_to(from);
             gate.drops(from, ack(0x62, 10));
             let pubcomp = match (from, level) {
@@ -121,8 +121,8 @@ fn sizegate_answers_the_pubrel_of_a_refused_message_once() {
             // The next PUBREL belongs to an earlier connection.
             gate.forwards(from, ack(0x62, 10));
             // The receiver has this message, so it answers the PUBREL.
-            gate.drops(from, publish(level, 2, 11, 102));
-            gate.forwards(from, publish(level, 2, 11, 60));
+            gate.drops(from, publish_of(level, 2, 11, 102));
+            gate.forwards(from, publish_of(level, 2, 11, 60));
             gate.forwards(from, ack(0x62, 11));
         }
     }
@@ -132,7 +132,7 @@ fn sizegate_answers_the_pubrel_of_a_refused_message_once() {
 fn a_pubcomp_repeats_the_latest_reason_for_its_identifier_among_the_last_128() {
     let mut gate = connected(Terms::DEFAULT, V5);
     for (id, size) in (1..=129).map(|id| (id, 101)).chain([(9, 102)]) {
-        gate.drops(Client, publish(V5, 2, id, size));
+        gate.drops(Client, publish_of(V5, 2, id, size));
         gate.sent_to(Client);
     }
     for (id, pubcomp) in [
@@ -168,7 +168,7 @@ fn a_refusal_keeps_its_position_among_the_acknowledgements_of_the_broker() {
     for (qos, first) in [(1, 0x40), (2, 0x50)] {
         let mut gate = connected(Terms::DEFAULT, V5);
         for (id, len) in [(1, 50), (2, 101), (3, 50), (4, 50), (5, 101)] {
-            gate.feed(Client, &publish(V5, qos, id, len));
+            gate.feed(Client, &publish_of(V5, qos, id, len));
         }
         gate.sends(Client, b"");
         let ordered = [ack(first, 1), refusal(first, 2, 101), ack(first, 3)];
@@ -180,7 +180,7 @@ fn a_refusal_keeps_its_position_among_the_acknowledgements_of_the_broker() {
         // The broker never answers 4.
         gate.tick();
         gate.sends(Client, refusal(first, 5, 101));
-        gate.feed(Client, &publish(V5, qos, 6, 101));
+        gate.feed(Client, &publish_of(V5, qos, 6, 101));
         gate.sends(Client, refusal(first, 6, 101));
     }
 }
@@ -188,16 +188,12 @@ fn a_refusal_keeps_its_position_among_the_acknowledgements_of_the_broker() {
 #[test]
 fn a_mosquitto_bridge_is_sent_no_limit_and_no_error_in_pubrec() {
     let mut gate = new(Terms::DEFAULT.advertise(Advertise::Largest));
-    let will = [
-        vec![0],
-        string("$SYS/broker/connection/c/state"),
-        string("0"),
-    ];
+    let will = [vec![0], text("$SYS/broker/connection/c/state"), text("0")];
     gate.forwards(Client, connect(V5, &[], 0x04, &will.concat()));
     gate.forwards(Broker, connack(V5, 0));
     for (input, answer) in [
-        (publish(V5, 1, 1, 101), refusal(0x40, 1, 101)),
-        (publish(V5, 2, 2, 101), ack(0x50, 2)),
+        (publish_of(V5, 1, 1, 101), refusal(0x40, 1, 101)),
+        (publish_of(V5, 2, 2, 101), ack(0x50, 2)),
         (ack(0x62, 2), ack(0x70, 2)),
     ] {
         gate.drops(Client, input);

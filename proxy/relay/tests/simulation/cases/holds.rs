@@ -1,7 +1,6 @@
 //! Held logins on sockets that show a peer's end, and in each transport.
 
-use peers::amqp091::words;
-use support::{PROTOCOLS, greeting};
+use support::{PROTOCOLS, amqp091, greeting};
 
 use super::one_socket::TRANSPORTS;
 use crate::relay::tests::harness::script::{SECOND, reload, with_rules};
@@ -14,7 +13,7 @@ async fn a_broker_that_leaves_behind_its_refusal_does_not_shorten_the_wait_of_a_
         let shared = with_rules("--deny user:alice");
         let mut line = Line::relayed(&shared, transport, BROKER_IS_UP).await;
         line.play(&greeting("amqp091")[..3]).await;
-        let refusal = words::close(403, "ACCESS_REFUSED");
+        let refusal = amqp091::close(403, "ACCESS_REFUSED");
         line.broker.send(&refusal);
         line.run(SECOND).await;
         line.broker.socket.close();

@@ -91,8 +91,8 @@ impl Device {
     }
 
     async fn delay_of(&mut self, size: usize) -> Option<u128> {
-        self.send(&publish(size)).await;
-        self.wait_for(&publish(size)).await
+        self.send(&packet_of(size)).await;
+        self.wait_for(&packet_of(size)).await
     }
 
     /// Sends only the first bytes of a message. Returns the rest of its record.
@@ -132,7 +132,7 @@ async fn tls_connection() -> (
     (client.unwrap(), TlsSocket::server(server.unwrap()), near)
 }
 
-fn publish(size: usize) -> Vec<u8> {
+fn packet_of(size: usize) -> Vec<u8> {
     sized_publish(Version::V311, 0, "t", size)
 }
 
@@ -152,12 +152,15 @@ async fn large_records_wait_in_the_socket_until_a_permit_is_free() {
         let mut device = site.device().await;
         let before = device.near.with(|it| it.arrived);
         for _ in 0..count {
-            device.send(&publish(size)).await;
+            device.send(&packet_of(size)).await;
         }
         sleep(Duration::from_millis(5_200)).await;
         assert_eq!(device.near.with(|it| it.arrived) - before, WINDOW as u64);
         site.taken.pop();
-        assert_within(device.wait_for(&publish(size).repeat(count)).await, AT_ONCE);
+        assert_within(
+            device.wait_for(&packet_of(size).repeat(count)).await,
+            AT_ONCE,
+        );
     }
 }
 
@@ -174,7 +177,7 @@ async fn a_login_and_small_messages_need_no_permit() {
     let site = Site::new(60, 0);
     let connect = Connect::new(Version::V311, &"c".repeat(20_000)).encode();
     // These bytes all precede the CONNACK, and take longer than a permit lasts.
-    let early = [connect, publish(480_000)].concat();
+    let early = [connect, packet_of(480_000)].concat();
     let login = timeout(Duration::from_secs(1), site.log_in(&early));
     let mut device = login.await.expect("the login has not waited");
     for _ in 0..10 {
@@ -191,7 +194,7 @@ async fn no_permit_is_needed_below_half_of_the_limit() {
     site.gauge.set_and_wait(percent(45)).await;
     assert_eq!(device.delay_of(20_000).await, None);
     site.gauge.set(percent(43));
-    assert_within(device.wait_for(&publish(20_000)).await, 0..550);
+    assert_within(device.wait_for(&packet_of(20_000)).await, 0..550);
 }
 
 #[tokio::test(start_paused = true)]
@@ -200,7 +203,7 @@ async fn a_client_that_leaves_needs_no_permit_for_its_last_bytes() {
     let mut device = site.device().await;
     assert_eq!(device.delay_of(3_000).await, None);
     device.client.shutdown().await.unwrap();
-    assert_within(device.wait_for(&publish(3_000)).await, 0..550);
+    assert_within(device.wait_for(&packet_of(3_000)).await, 0..550);
 }
 
 #[tokio::test(start_paused = true)]
@@ -216,12 +219,12 @@ async fn a_quiet_client_has_returned_its_permit() {
 async fn a_slow_sender_passes_its_permit_on_and_finishes_its_record_without_one() {
     let site = Site::new(60, 1);
     let (mut slow, mut other) = (site.device().await, site.device().await);
-    let rest = slow.stop_within(&publish(16_000)).await;
+    let rest = slow.stop_within(&packet_of(16_000)).await;
     sleep(Duration::from_millis(10)).await;
     assert_within(other.delay_of(20_000).await, 90..130);
     let _last = site.shared.memory().permits().take();
     slow.client.get_ref().0.with(|it| it.unsent.extend(rest));
-    assert_within(slow.wait_for(&publish(16_000)).await, AT_ONCE);
+    assert_within(slow.wait_for(&packet_of(16_000)).await, AT_ONCE);
 }
 
 #[tokio::test(start_paused = true)]
@@ -232,7 +235,7 @@ async fn a_slow_sender_keeps_its_permit_for_longer_if_four_for_each_permit_are_s
     let (mut other, mut slow) = (site.device().await, Vec::new());
     for delay in [90..130, 1_990..2_030] {
         let mut device = site.device().await;
-        device.stop_within(&publish(16_000)).await;
+        device.stop_within(&packet_of(16_000)).await;
         slow.push(device);
         sleep(Duration::from_millis(10)).await;
         assert_within(other.delay_of(20_000).await, delay);
@@ -247,7 +250,7 @@ async fn a_blocked_permit_delays_only_records_larger_than_the_brokers_window_and
         let site = Site::new(60, 1);
         let mut blocked = site.device().await;
         blocked.broker.with(|it| it.window = 100);
-        let rest = blocked.stop_within(&publish(16_000)).await;
+        let rest = blocked.stop_within(&packet_of(16_000)).await;
         sleep(Duration::from_millis(pause)).await;
         blocked.client.get_ref().0.with(|it| it.unsent.extend(rest));
         sleep(Duration::from_secs(10)).await;
@@ -267,7 +270,7 @@ async fn a_broker_that_stops_reading_leaves_the_records_of_its_clients_in_their_
     let mut devices = Vec::new();
     for _ in 0..10 {
         let mut device = site.device().await;
-        device.send(&publish(200_000)).await;
+        device.send(&packet_of(200_000)).await;
         devices.push(device);
     }
     sleep(Duration::from_secs(2)).await;
@@ -278,7 +281,7 @@ async fn a_broker_that_stops_reading_leaves_the_records_of_its_clients_in_their_
     assert_eq!(devices.iter().filter(|it| is_blocked(it)).count(), 2);
     // A broker that reads again opens its window, and the next turn notices that.
     let device = devices.iter_mut().find(|it| !is_blocked(it)).unwrap();
-    assert_within(device.wait_for(&publish(200_000)).await, 0..650);
+    assert_within(device.wait_for(&packet_of(200_000)).await, 0..650);
 }
 
 #[tokio::test(start_paused = true)]
@@ -287,10 +290,10 @@ async fn a_window_that_opens_soon_is_noticed_soon() {
     site.taken.iter_mut().for_each(|it| it.set_blocked(true));
     let mut device = site.device().await;
     device.broker.with(|it| it.window = 100);
-    device.send(&publish(10_000)).await;
+    device.send(&packet_of(10_000)).await;
     sleep(Duration::from_millis(10)).await;
     device.broker.with(|it| it.window = BROKER_WINDOW);
-    assert_within(device.wait_for(&publish(10_000)).await, AT_ONCE);
+    assert_within(device.wait_for(&packet_of(10_000)).await, AT_ONCE);
 }
 
 #[tokio::test(start_paused = true)]
@@ -305,10 +308,10 @@ async fn a_client_with_a_permit_does_not_rest() {
         let began = Instant::now();
         for device in &mut devices {
             device.broker.with(|it| it.window = broker_window);
-            device.send(&publish(8_000)).await;
+            device.send(&packet_of(8_000)).await;
         }
         for device in &mut devices {
-            assert!(device.wait_for(&publish(8_000)).await.is_some());
+            assert!(device.wait_for(&packet_of(8_000)).await.is_some());
         }
         assert_within(Some(began.elapsed().as_millis()), 500..600);
     }
@@ -322,7 +325,7 @@ async fn a_shutdown_waits_for_a_client_that_waits_for_its_permit() {
     site.shared.services.lifecycle.begin_drain(Duration::ZERO);
     sleep(Duration::from_secs(1)).await;
     site.taken.pop();
-    assert_within(device.wait_for(&publish(3_000)).await, AT_ONCE);
+    assert_within(device.wait_for(&packet_of(3_000)).await, AT_ONCE);
 }
 
 #[tokio::test(start_paused = true)]
@@ -330,17 +333,17 @@ async fn a_single_message_overtakes_a_client_that_keeps_sending() {
     let site = Site::new(60, 1);
     let (mut busy, mut quiet) = (site.device().await, site.device().await);
     busy.broker.with(|it| it.window = 100);
-    busy.send(&publish(30_000)).await;
+    busy.send(&packet_of(30_000)).await;
     sleep(Duration::from_millis(200)).await;
     let last = site.shared.memory().permits().take();
     busy.broker.with(|it| it.window = BROKER_WINDOW);
     sleep(Duration::from_millis(20)).await;
-    quiet.send(&publish(10_000)).await;
+    quiet.send(&packet_of(10_000)).await;
     sleep(Duration::from_millis(20)).await;
     drop(last);
-    assert_within(quiet.wait_for(&publish(10_000)).await, AT_ONCE);
+    assert_within(quiet.wait_for(&packet_of(10_000)).await, AT_ONCE);
     assert_eq!(busy.broker.with(|it| it.unread.len()), 16 << 10);
-    assert_within(busy.wait_for(&publish(30_000)).await, AT_ONCE);
+    assert_within(busy.wait_for(&packet_of(30_000)).await, AT_ONCE);
 }
 
 #[tokio::test(start_paused = true)]
@@ -353,7 +356,7 @@ async fn the_records_of_a_broker_need_no_permit() {
     spawn_relay(&site.shared, TestStream::new(near_client), dial);
     let broker = async { broker };
     let mut broker = log_in(&mut subscriber, broker, CONNECT_V311, CONNACK_V311).await;
-    let message = publish(50_000);
+    let message = packet_of(50_000);
     broker.write_all(&message).await.unwrap();
     let delivery = timeout(Duration::from_millis(30), expect(&mut subscriber, &message));
     delivery.await.expect("the message has arrived");

@@ -1,6 +1,6 @@
 //! A drain of a busy consumer with a prefetch of 1, whose queue ends with its last consumer.
 
-use support::amqp091::{ack, deliver, long, method, short};
+use support::amqp091::*;
 use support::{From, greeting};
 
 use crate::relay::tests::simulation::world::line::{BROKER_IS_UP, Line, TICK};
@@ -27,7 +27,7 @@ async fn short_jobs_of_a_temporary_queue_continue_until_the_timeout() {
         for pause in [1, 2, 5, 12].map(|ticks| ticks * TICK) {
             let shared = Setting::default().shared();
             let mut line = consumer(&shared, bits).await;
-            line.play(&[(From::Client, ack(1, false))]).await;
+            line.play(&[(From::Client, ack(1, 1, false))]).await;
 
             // Its turn comes at once, and finds it between two jobs.
             shared.services.lifecycle.begin_drain(drain);
@@ -40,7 +40,7 @@ async fn short_jobs_of_a_temporary_queue_continue_until_the_timeout() {
                 if !line.client.has_heard(&deliver(tag)) {
                     break;
                 }
-                line.client.send(&ack(tag, false));
+                line.client.send(&ack(1, tag, false));
             }
             assert!(began.elapsed() >= drain, "{pause:?}: {:?}", began.elapsed());
         }
@@ -60,9 +60,9 @@ async fn a_consumer_with_pauses_between_its_jobs_ends_soon_and_between_two_jobs(
         let mut tag = 1;
         while line.client.has_heard(&deliver(tag)) {
             line.run(job).await;
-            line.play(&[(From::Client, ack(tag, false))]).await;
+            line.play(&[(From::Client, ack(1, tag, false))]).await;
             assert!(
-                line.broker.has_heard(&ack(tag, false)),
+                line.broker.has_heard(&ack(1, tag, false)),
                 "{job:?}: job {tag} is cut"
             );
             line.run(pause).await;
@@ -81,22 +81,21 @@ async fn a_consumer_with_pauses_between_its_jobs_ends_soon_and_between_two_jobs(
 #[tokio::test(start_paused = true)]
 async fn only_a_worker_that_sends_results_gets_no_job_after_its_turn_also_if_their_channel_is_closed()
  {
-    use peers::amqp091::words::{Message, channel_open, channel_open_ok};
     for (last_job, gets_more) in [(1, false), (2, false), (3, true)] {
         let shared = Setting::default().shared();
         let mut line = consumer(&shared, AUTO_DELETE).await;
-        let close = method(2, (20, 40), &[&[0, 200], &short(""), &[0; 4]]);
+        let close = channel_close(2, 200, "", false);
         let result = [Message::on(2, 0).publish_head(), close];
         line.play(&[
             (From::Client, channel_open(2)),
             (From::Broker, channel_open_ok(2)),
             (From::Client, result.concat()),
-            (From::Broker, method(2, (20, 41), &[])),
+            (From::Broker, channel_close_ok(2)),
         ])
         .await;
         for tag in 1..last_job {
             line.play(&[
-                (From::Client, ack(tag, false)),
+                (From::Client, ack(1, tag, false)),
                 (From::Broker, deliver(tag + 1)),
             ])
             .await;
@@ -104,7 +103,7 @@ async fn only_a_worker_that_sends_results_gets_no_job_after_its_turn_also_if_the
 
         shared.services.lifecycle.begin_drain(DRAIN);
         line.run(3 * TICK).await;
-        let (done, next) = (ack(last_job, false), deliver(last_job + 1));
+        let (done, next) = (ack(1, last_job, false), deliver(last_job + 1));
         line.play(&[(From::Client, done.clone()), (From::Broker, next.clone())])
             .await;
         assert!(line.broker.has_heard(&done));
@@ -122,10 +121,10 @@ async fn time_at_work(job: Duration) -> Duration {
     let mut tag = 1;
     while line.client.has_heard(&deliver(tag)) {
         line.run(job).await;
-        line.client.send(&ack(tag, false));
+        line.client.send(&ack(1, tag, false));
         line.run(3 * TICK).await;
         assert!(
-            line.broker.has_heard(&ack(tag, false)),
+            line.broker.has_heard(&ack(1, tag, false)),
             "{job:?}: job {tag} runs twice"
         );
 
@@ -151,7 +150,7 @@ async fn consumer(shared: &Arc<Relay>, bits: u8) -> Line {
             From::Client,
             method(1, (60, 20), &[&[0, 0], queue, &short("c"), &[0], no_table]),
         ),
-        (From::Broker, method(1, (60, 21), &[&short("c")])),
+        (From::Broker, consume_ok(1, "c")),
         (From::Broker, deliver(1)),
     ]);
     line.play(&steps).await;

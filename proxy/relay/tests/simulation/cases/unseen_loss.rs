@@ -1,6 +1,6 @@
 //! A message that is lost without being read, because the kernel drops its bytes.
 
-use parsers::amqp091::{Channel, encode};
+use support::amqp091;
 
 use crate::relay::tests::closing::losses::lost_bytes;
 use crate::relay::tests::harness::protocols::TestProtocol;
@@ -21,8 +21,7 @@ async fn a_body_that_is_dropped_unseen_after_a_close_is_lost() {
     let (io, splicing) = (Box::new(near_broker.clone()), Some(Splicing::Works));
     let to_broker = TestStream::over(io, near_broker.clone(), splicing);
     let relay = spawn_relay(&shared, TestStream::new(near_client), dial_once(to_broker));
-    let mut body = Vec::new();
-    encode::body(&mut body, Channel(1), &[0; 300_000]);
+    let body = amqp091::frame(3, 1, &[0; 300_000]);
 
     let ending = [(Side::Client, amqp.refused), (Side::Broker, body.clone())];
     for (side, bytes) in amqp.greeting.iter().chain(&ending) {

@@ -193,11 +193,11 @@ async fn jobs_are_read_up_to_the_close_of_their_broker() {
 async fn only_the_channel_that_gets_the_deliveries_decides_whether_they_are_read() {
     let all = [End::ClientResets, End::Drain].into_iter().flat_map(cases);
     for case in all.filter(|case| case.protocol == "amqp091") {
-        for (has_jobs, other_bits) in [(true, NO_ACK), (false, 0)] {
+        for has_jobs in [true, false] {
             let mut play = Case { has_jobs, ..case }.play(Way::Relayed).await;
             play.line.play(&open_channel(2)).await;
             play.line
-                .play(&[(From::Client, consume(2, other_bits))])
+                .play(&[(From::Client, amqp091::consume(2, "c", has_jobs, false))])
                 .await;
             play.end().await;
             assert_eq!(play.flood(SECOND).await > 2 << 20, has_jobs, "{case:?}");
@@ -232,7 +232,7 @@ async fn the_broker_of_a_mere_subscriber_is_reset_when_it_is_no_longer_read() {
 async fn a_refused_sender_with_confirms_may_finish_its_batch() {
     for case in cases(End::Oversize).filter(|case| case.protocol == "amqp091") {
         let mut play = case.play(Way::Relayed).await;
-        let select = amqp091::method(1, (85, 10), &[&[1]]);
+        let select = amqp091::confirm_select(1, true);
         play.line.play(&[(From::Client, select)]).await;
         assert!(play.lost_publishes().await > 90, "{case:?}");
     }
@@ -280,7 +280,7 @@ async fn a_subscriber_that_only_acknowledges_is_not_reset() {
         for number in 1..80 {
             play.line.client.send(&match case.protocol {
                 "mqtt" => mqtt::ack(mqtt::PUBACK, number),
-                "amqp091" => amqp091::ack(number.into(), false),
+                "amqp091" => amqp091::ack(1, number.into(), false),
                 _ => amqp10::settled(number.into(), amqp10::ACCEPTED),
             });
             play.line.run(PAUSE).await;

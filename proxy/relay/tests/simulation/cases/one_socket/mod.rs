@@ -88,19 +88,9 @@ fn unknown_cases(end: End) -> [Case; 3] {
 
 fn open_channel(channel: u16) -> [(From, Vec<u8>); 2] {
     [
-        (From::Client, amqp091::method(channel, (20, 10), &[&[0]])),
-        (From::Broker, amqp091::method(channel, (20, 11), &[&[0; 4]])),
+        (From::Client, amqp091::channel_open(channel)),
+        (From::Broker, amqp091::channel_open_ok(channel)),
     ]
-}
-
-/// basic.consume with these bits.
-fn consume(channel: u16, bits: u8) -> Vec<u8> {
-    use amqp091::{long, method, short};
-    method(
-        channel,
-        (60, 20),
-        &[&[0, 0], &short("q"), &short("c"), &[bits], &long(b"")],
-    )
 }
 
 impl Case {
@@ -170,8 +160,8 @@ impl Case {
                 mqtt::packet(0x90, &[0, 1, 0, 0]),
             ],
             "amqp091" => [
-                consume(1, if self.has_jobs { 0 } else { NO_ACK }),
-                amqp091::method(1, (60, 21), &[&amqp091::short("c")]),
+                amqp091::consume(1, "c", !self.has_jobs, false),
+                amqp091::consume_ok(1, "c"),
             ],
             _ => [
                 [amqp10::attach_receiver(INBOX), amqp10::flow(INBOX, 1 << 20)].concat(),
@@ -248,16 +238,15 @@ impl Play {
 
     /// Returns the bytes of the delivery.
     fn deliver(&mut self, size: usize) -> usize {
-        use amqp091::{frame, method, short};
         let body = vec![b'd'; size];
         let bytes = match self.case.protocol {
             UNKNOWN => body,
             "mqtt" => mqtt::publish(Version::V5, 0, 0, "t", &body),
             "amqp091" => {
-                let tag = u64::from(self.delivered + 1).to_be_bytes();
-                let deliver = method(1, (60, 60), &[&short("c"), &tag, &[0, 0], &short("q")]);
-                let header = [&[0, 60, 0, 0], &(size as u64).to_be_bytes()[..], &[0, 0]].concat();
-                [deliver, frame(2, 1, &header), frame(3, 1, &body)].concat()
+                let mut job = amqp091::Message::on(1, size);
+                job.routing_key = "q";
+                let deliver = job.deliver("c", u64::from(self.delivered + 1));
+                [deliver, job.header(), amqp091::frame(3, 1, &body)].concat()
             }
             _ => amqp10::delivery(
                 INBOX,
@@ -298,4 +287,3 @@ const QUEUE: usize = 10 << 20;
 const BUFFERS: usize = 10 * WINDOW;
 const PAUSE: Duration = Duration::from_millis(50);
 const SECOND: Duration = Duration::from_secs(1);
-const NO_ACK: u8 = 0x02;

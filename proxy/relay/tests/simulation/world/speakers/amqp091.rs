@@ -3,7 +3,8 @@
 use peers::Side::{self, Broker, Client};
 use peers::amqp091::broker::StrictBroker;
 use peers::amqp091::client::StrictClient;
-use peers::amqp091::{FRAME_MAX, Outcome, words};
+use peers::amqp091::{FRAME_MAX, Outcome};
+use support::amqp091;
 
 use super::SpeakerState::{self, Closed, Closing, Greeting, Open};
 use super::{Scene, Speaker};
@@ -29,7 +30,7 @@ impl Amqp091 {
         let frame_max = scene.frame_size.unwrap_or(FRAME_MAX);
         client.assembler.frame_max = frame_max;
         broker.assembler.frame_max = frame_max;
-        client.wire.output.extend(words::HEADER);
+        client.wire.output.extend(amqp091::HEADER);
         Self {
             side,
             client,
@@ -62,15 +63,15 @@ impl Amqp091 {
     /// Answers a method of the class connection.
     fn answer(&mut self, method: u8) {
         let answer = match method {
-            10 => words::start_ok(),
-            11 => words::tune(self.frame_max as u32, self.period),
+            10 => amqp091::start_ok("alice", "secret", "billing"),
+            11 => amqp091::tune_with(self.frame_max as u32, self.period),
             30 => [
-                words::tune_ok(self.frame_max as u32, self.period),
-                words::open(),
+                amqp091::tune_ok_with(self.frame_max as u32, self.period),
+                amqp091::open("prod"),
             ]
             .concat(),
-            40 => words::open_ok(),
-            50 => words::close_ok(),
+            40 => amqp091::open_ok(),
+            50 => amqp091::close_ok(),
             _ => Vec::new(),
         };
         self.output().extend(answer);
@@ -88,9 +89,9 @@ impl Amqp091 {
 impl Speaker for Amqp091 {
     fn receive(&mut self, bytes: &[u8]) {
         self.input.extend_from_slice(bytes);
-        if self.input.starts_with(words::HEADER) {
+        if self.input.starts_with(amqp091::HEADER) {
             self.input.drain(..8);
-            self.output().extend(words::start());
+            self.output().extend(amqp091::bare_start());
         }
         while let [kind, _, channel, a, b, c, d, ..] = self.input[..]
             && let len = u32::from_be_bytes([a, b, c, d]) as usize + 8
@@ -99,11 +100,11 @@ impl Speaker for Amqp091 {
             let frame: Vec<u8> = self.input.drain(..len).collect();
             match (kind, channel, self.side) {
                 (1, 0, _) => self.answer(frame[10]),
-                (1, _, Broker) if frame[7..11] == [0, 60, 0, 30] => {
-                    self.output().extend(words::cancel_ok(channel.into(), "c"))
-                }
+                (1, _, Broker) if frame[7..11] == [0, 60, 0, 30] => self
+                    .output()
+                    .extend(amqp091::cancel_ok(channel.into(), "c")),
                 (1, _, Client) if frame[7..11] == [0, 60, 0, 31] => {
-                    self.output().extend(words::close(200, "bye"))
+                    self.output().extend(amqp091::close(200, "bye"))
                 }
                 _ if self.state != Open => {}
                 (_, _, Client) => {
@@ -184,7 +185,7 @@ impl Speaker for Amqp091 {
 
     fn heartbeat(&mut self) {
         if self.state == Open {
-            self.output().extend(words::heartbeat());
+            self.output().extend(amqp091::heartbeat());
         }
     }
 
@@ -193,8 +194,8 @@ impl Speaker for Amqp091 {
         if self.state == Open {
             self.state = Closing;
             let first = match self.acknowledges && self.consuming == PUBLISHING {
-                true => words::cancel(PUBLISHING, "c", false),
-                false => words::close(200, "bye"),
+                true => amqp091::cancel(PUBLISHING, "c", false),
+                false => amqp091::close(200, "bye"),
             };
             self.output().extend(first);
         }

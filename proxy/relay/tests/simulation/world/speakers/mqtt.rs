@@ -3,6 +3,7 @@
 use parsers::Parsed;
 use peers::Side::{self, Broker, Client};
 use peers::mqtt;
+use support::mqtt::{self as wire, DISCONNECT, PINGREQ, PINGRESP};
 
 use super::SpeakerState::{self, Closed, Greeting, Open};
 use super::{Scene, Speaker};
@@ -27,7 +28,7 @@ impl Mqtt {
                 no_properties(&peer),
                 b"\0\x01c",
             ];
-            peer.output.extend(mqtt::packet(0x10, &body.concat()));
+            peer.output.extend(wire::packet(0x10, &body.concat()));
         }
         Self {
             side,
@@ -50,11 +51,11 @@ impl Speaker for Mqtt {
                 _ if self.state == Closed => {}
                 1 => {
                     let body = [&[0, 0], no_properties(&self.peer)].concat();
-                    self.peer.output.extend(mqtt::packet(0x20, &body));
+                    self.peer.output.extend(wire::packet(0x20, &body));
                     self.state = Open;
                 }
                 2 => self.state = Open,
-                12 => self.peer.output.extend([0xD0, 0]),
+                12 => self.peer.output.extend(PINGRESP),
                 9 | 13 => {}
                 14 => self.state = Closed,
                 _ => self.peer.receive(&packet),
@@ -82,10 +83,10 @@ impl Speaker for Mqtt {
     /// A broker's SUBACK represents the deliveries of a busy topic.
     fn heartbeat(&mut self) {
         match (self.state, self.side) {
-            (Open, Client) => self.peer.output.extend([0xC0, 0]),
+            (Open, Client) => self.peer.output.extend(PINGREQ),
             (Open, Broker) => {
                 let body = [&[0, 1], no_properties(&self.peer), &[0]].concat();
-                self.peer.output.extend(mqtt::packet(0x90, &body));
+                self.peer.output.extend(wire::packet(0x90, &body));
             }
             _ => {}
         }
@@ -93,7 +94,7 @@ impl Speaker for Mqtt {
 
     fn close(&mut self) {
         if std::mem::replace(&mut self.state, Closed) == Open {
-            self.peer.output.extend([0xE0, 0]);
+            self.peer.output.extend(DISCONNECT);
         }
     }
 
