@@ -54,7 +54,8 @@ struct LoadRow {
 #[derive(Debug, Default)]
 pub(super) struct AddressSampler {
     pub(super) lottery: Lottery,
-    /// A hash of its vhost; 0 without one.
+    /// A hash of its vhost, which may be empty. It is 0 until the broker has accepted the client, so that the
+    /// messages of a refused login find no counter.
     vhost: u64,
     /// The drawn messages of this turn whose addresses have no counter. At most [`MAX_ADDRESSES`].
     newcomers: Vec<NewAddress>,
@@ -91,7 +92,7 @@ impl Default for AddressLoads {
 
 impl AddressLoads {
     pub(super) fn log_in(&self, connection: &mut AddressSampler, vhost: Option<&str>) {
-        connection.vhost = vhost.map_or(0, |name| fold(self.hash(name.as_bytes())));
+        connection.vhost = fold(self.hash(vhost.unwrap_or_default().as_bytes()));
     }
 
     #[inline]
@@ -138,13 +139,16 @@ impl AddressLoads {
         fields: &ConnectionFields<'_>,
         reloads: u32,
     ) {
-        // Taking the list also frees it, so that an idle connection keeps no memory.
-        let newcomers = std::mem::take(&mut connection.newcomers);
-        // Anybody could displace rows otherwise.
+        // An MQTT client may publish before the broker has answered its login. Anybody can do that, so these messages
+        // count only once the client is accepted.
         if !fields.is_accepted {
+            connection.newcomers.truncate(MAX_UNACCEPTED);
+            connection.newcomers.shrink_to(MAX_UNACCEPTED);
             return;
         }
 
+        // Taking the list also frees it, so that an idle connection keeps no memory.
+        let newcomers = std::mem::take(&mut connection.newcomers);
         let mut rows = lock(&self.rows);
         for NewAddress {
             address,
@@ -344,3 +348,5 @@ const MAX_ADDRESSES: usize = 256;
 const BUCKET_ROWS: usize = 8;
 /// The most rows of a bucket that stay for their messages.
 const MAX_CHATTY: usize = 3;
+/// The most addresses that wait for the answer to a login.
+const MAX_UNACCEPTED: usize = 4;

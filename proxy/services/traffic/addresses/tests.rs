@@ -108,3 +108,39 @@ fn a_client_that_the_broker_has_not_accepted_gets_no_row() {
     sender.send(["t"]);
     assert!(sender.traffic.addresses.latest().is_empty());
 }
+
+#[test]
+fn messages_before_the_answer_to_a_login_count_only_once_it_is_accepted() {
+    let mut sender = Sender::new();
+    let log_in = |sender: &mut Sender| {
+        let (connection, fields) = (&mut sender.connection, &sender.fields);
+        sender
+            .traffic
+            .log_in(connection, fields, &sender.limits, None);
+    };
+    let messages = |sender: &Sender| {
+        let mut rows = sender.traffic.addresses.latest().into_iter();
+        rows.find(|row| row.note.address == "t")
+            .unwrap()
+            .load
+            .messages
+    };
+    log_in(&mut sender);
+    sender.send(["t"; 100]);
+    let before = messages(&sender);
+
+    sender.connection = ConnectionTraffic::default();
+    sender.fields.is_accepted = false;
+    sender.send(["t"; 1_000]);
+    let others = Vec::from_iter((0..1_000).map(|number| number.to_string()));
+    sender.send(others.iter().map(String::as_str));
+    assert_eq!(messages(&sender), before);
+    assert_eq!(sender.connection.addresses.newcomers.len(), MAX_UNACCEPTED);
+
+    sender.connection = ConnectionTraffic::default();
+    sender.send(["t"; 1_000]);
+    sender.fields.is_accepted = true;
+    log_in(&mut sender);
+    sender.send([]);
+    assert!(messages(&sender) > before);
+}
