@@ -149,17 +149,16 @@ fn check_row(row: &GroupReport, truth: &Truth, is_own: impl Fn(&Names) -> bool) 
         [_address] => assert_eq!(clients, 1, "{row:?}"),
         _ => assert_eq!(row.from, ""),
     }
+}
 
-    if let (Some(logins), Some(connections)) = (row.logins, row.connections) {
-        assert_eq!(
-            logins as usize,
-            truth.logins.iter().filter(|names| is_own(names)).count()
-        );
-        assert_eq!(
-            connections as usize,
-            truth.connected.iter().filter(|names| is_own(names)).count()
-        );
-    }
+fn check_logins(row: &GroupReport, truth: &Truth, is_own: impl Fn(&Names) -> bool) {
+    let logins = truth.logins.iter().filter(|names| is_own(names)).count();
+    let connections = truth.connected.iter().filter(|names| is_own(names)).count();
+    assert_eq!(
+        (row.logins, row.connections),
+        (Some(logins as u64), Some(connections as u64)),
+        "{row:?}"
+    );
 }
 
 /// No name has more than it has sent, and no sender lacks more than the unattributed bytes.
@@ -243,11 +242,15 @@ proptest! {
             check_refusals(&report, &truth);
             for row in &report.by_client {
                 check_row(row, &truth, |[.., id]| row.client.as_ref() == Some(id));
+                check_logins(row, &truth, |[.., id]| row.client.as_ref() == Some(id));
             }
             for row in &report.by_user {
                 check_row(row, &truth, |[_, user, _]| *user == row.name);
+                check_logins(row, &truth, |[_, user, _]| *user == row.name);
                 for part in &row.by_vhost {
                     check_row(part, &truth, |[vhost, user, _]| *user == row.name && part.vhosts.contains(vhost));
+                    // A part is a sum of client rows, which would lack the clients without messages.
+                    assert_eq!((part.logins, part.connections), (None, None));
                 }
             }
         }
