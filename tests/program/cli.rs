@@ -175,7 +175,6 @@ fn a_guess_leads_to_the_right_form_and_an_error_names_the_wrong_argument() {
         ("dashboard", "did you mean --live?"),
         ("top --once clients 1883", "argument \"clients\""),
         ("top --filter x 1883 users", "argument \"users\""),
-        ("top clients", "argument \"clients\""),
         ("top 1883 1884", "argument \"1884\""),
         ("verify --allow-port 1 ports 1883", "argument \"ports\""),
         ("plan 1883 new", "\"new\": expected the limits file first"),
@@ -186,5 +185,22 @@ fn a_guess_leads_to_the_right_form_and_an_error_names_the_wrong_argument() {
         let text = String::from_utf8(output.stderr).unwrap();
         assert!(text.contains(advice), "{words}: {text}");
         assert_eq!(output.status.code(), Some(64), "{words}");
+    }
+}
+
+#[test]
+fn a_malformed_address_is_named_and_exits_with_1() {
+    for words in [
+        &["suggest", ""][..],
+        &["top", "clients"],
+        &["plan", "-", "x"],
+    ] {
+        let output = program().args(words).output().unwrap();
+        let text = String::from_utf8(output.stderr).unwrap();
+        assert!(
+            text.contains(&format!("{:?}", words.last().unwrap())),
+            "{text}"
+        );
+        assert_eq!(output.status.code(), Some(1), "{words:?}");
     }
 }

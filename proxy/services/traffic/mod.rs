@@ -52,7 +52,7 @@ pub(crate) use problems::loops::MAX_SHARERS;
 pub(crate) use problems::{MAX_COUNTED, MAX_OF_KIND, Outdated, ProblemReport};
 pub(crate) use senders::activity::Recent;
 pub use senders::clients::ClientSums;
-pub(crate) use senders::clients::{ClientRow, MOST_CLIENTS, Peers};
+pub(crate) use senders::clients::{ClientRow, MOST_CLIENTS};
 pub(crate) use senders::logins::{LoginFigures, Returning};
 pub(crate) use senders::pace::Busiest;
 pub(crate) use senders::peaks::{Peak, Peaks, Sighting};

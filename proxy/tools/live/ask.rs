@@ -11,7 +11,7 @@ use super::no_socket as socket;
 #[cfg(all(target_os = "linux", not(portable)))]
 use super::socket;
 use crate::settings::cli::EarlyExit;
-use crate::settings::cli::subcommands::{stray_argument, wanted_address};
+use crate::settings::cli::subcommands::wanted_address;
 use crate::tools::report::FullReport;
 use crate::tools::report::collect::Suggestion;
 use crate::tools::report::marks::with_marks;
@@ -75,8 +75,8 @@ impl Instance {
     /// The sizegate with the address that was typed after a command, or else the only one.
     pub(crate) fn find(command: &str, typed: Option<&str>) -> Result<Self, EarlyExit> {
         let failed = |why: String| EarlyExit::failed(format!("sizegate {command}: {why}"));
-        let wanted =
-            typed.map(|word| wanted_address(word).map_err(|_| stray_argument(command, word)));
+        let wanted = typed
+            .map(|word| wanted_address(word).map_err(|why| failed(format!("{word:?}: {why}"))));
         let found = match wanted.transpose()? {
             None => socket::find().map_err(|it| failed(it.to_string()))?,
             Some(wanted) => candidates(

@@ -28,7 +28,9 @@ pub(super) fn clients<'a>(
     observed: &'a Observed,
 ) -> BTreeSet<DeniedClient<'a>> {
     let rows = observed.clients.iter().flat_map(|row| {
-        let peers = row.peers.iter().chain([row.sums.peer]);
+        // The earlier addresses of a client have no dates, so they may be from before the period of `--since`.
+        let earlier = row.peers.iter().filter(|_| observed.window.is_none());
+        let peers = earlier.chain([row.sums.peer]);
         peers.map(|peer| Seen::of_row(row, peer))
     });
     let notes = observed.notes();
@@ -75,9 +77,12 @@ pub(super) fn uncertain_rules<'c>(
 
     // A client without names is known by its only IP address.
     let has_name = |names: &ClientKey| names.user.is_some() || names.client.is_some();
-    let rows = observed.clients.iter();
-    let rows = rows.filter(|row| !row.peers.is_complete() && has_name(&row.sums.client));
-    let possible = rows.flat_map(|row| peers.iter().map(|peer| Seen::of_row(row, *peer)));
+    let possible = observed.clients.iter().flat_map(|row| {
+        let has_others = !row.peers.is_complete() && has_name(&row.sums.client);
+        let others = peers.iter().copied().filter(move |_| has_others);
+        let all = row.peers.iter().chain(others);
+        all.map(|peer| Seen::of_row(row, peer))
+    });
     possible
         .filter_map(|seen| seen.new_denial(change))
         .collect()

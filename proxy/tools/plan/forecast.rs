@@ -295,8 +295,7 @@ impl<'a> Forecast<'a> {
         let rules = groups.iter().flat_map(|it| denied::new_rules(&it.change));
         for rule in rules.filter(|rule| !matched.contains(rule)) {
             if uncertain.contains(rule) {
-                let doubt =
-                    format!("{rule} may match a client whose earlier IP addresses are unknown.");
+                let doubt = format!("{rule} may match an earlier IP address of a client.");
                 self.doubts.insert(doubt);
                 self.unknown_rules.insert(rule.to_owned());
             } else {

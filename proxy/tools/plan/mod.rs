@@ -27,7 +27,9 @@ use std::path::Path;
 use self::change::NewFile;
 use self::forecast::{Forecast, Outlook};
 use super::live::ask::read_or_ask;
-use crate::settings::cli::subcommands::{PlanArgs, refuse_address_beside_snapshots};
+use crate::settings::cli::subcommands::{
+    PlanArgs, refuse_address_beside_snapshots, stray_argument, wanted_address,
+};
 use crate::settings::cli::{EarlyExit, FAILED};
 use crate::settings::config::limits_file::{read_text, read_text_from};
 use crate::tools::shared::text::json_text;
@@ -35,6 +37,14 @@ use crate::tools::shared::text::json_text;
 /// The output and the exit code. Fails without a usable file or without observations to read.
 pub(crate) fn plan(args: &PlanArgs) -> Result<EarlyExit, EarlyExit> {
     refuse_address_beside_snapshots(args.listen.as_deref(), &args.from)?;
+    // In `plan 1883 new.limits`, the two arguments are swapped.
+    if let Some(second) = &args.listen
+        && wanted_address(second).is_err()
+        && wanted_address(&args.file.to_string_lossy()).is_ok()
+    {
+        return Err(stray_argument("plan", second));
+    }
+
     let text = match args.file == Path::new("-") {
         true if args.from.contains(&args.file) => {
             return Err(EarlyExit::usage([

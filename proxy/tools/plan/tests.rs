@@ -256,15 +256,26 @@ fn a_denial_names_each_device_that_has_had_the_same_names() {
     for (id, selector) in [("twin", "client:twin"), ("", "user:fleet")] {
         let mut site = TestSite::new("");
         send_from(&mut site, id, [1, 2, 1]);
-        for _ in 0..2 {
-            for (peer, expected) in [("10.0.0.2", "10.0.0.2"), ("10.0.0.3", "unmatched")] {
-                let rule = format!("--deny {selector},peer:{peer}");
-                assert_eq!(denied_by(&site, &rule), expected);
-            }
-            site.restart("", 60);
-            send_from(&mut site, id, [1]);
+        for (peer, expected) in [("10.0.0.2", "10.0.0.2"), ("10.0.0.3", "unmatched")] {
+            let rule = format!("--deny {selector},peer:{peer}");
+            assert_eq!(denied_by(&site, &rule), expected);
         }
     }
+}
+
+#[test]
+fn an_earlier_address_is_in_doubt_under_since_and_forgotten_at_a_restart() {
+    const RULE: &str = "--deny peer:10.0.0.2";
+    let mut site = TestSite::new("");
+    send_from(&mut site, "camera", [1, 2, 1]);
+    let snapshots = Snapshots::of_answer(&site.node.0.snapshot()).unwrap();
+    let text = planned(&snapshots.processes(Some(Duration::from_secs(60))), RULE);
+    assert!(!text.contains("NEWLY DENIED"), "{text}");
+    assert!(text.contains("may match an earlier IP address"), "{text}");
+
+    site.restart("", 60);
+    send_from(&mut site, "camera", [1]);
+    assert_eq!(denied_by(&site, RULE), "unmatched");
 }
 
 #[test]

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use crate::services::names::ClientKey;
 use crate::services::traffic::{
-    ClientRow, ClientSums, MAX_USERS, MOST_CLIENTS, NotedMessage, Peaks, Peers, SizeClass, Traffic,
+    ClientRow, ClientSums, MAX_USERS, MOST_CLIENTS, NotedMessage, Peaks, SizeClass, Traffic,
     UserSums, lock,
 };
 
@@ -45,7 +45,7 @@ pub(crate) struct EarlierTables {
 #[derive(Debug)]
 pub(crate) struct Earlier {
     starts: EarlierStarts,
-    clients: Vec<(ClientKey, IpAddr, Peers, Peaks)>,
+    clients: Vec<(ClientKey, IpAddr, Peaks)>,
     users: Vec<(String, Peaks)>,
 }
 
@@ -80,9 +80,7 @@ impl Traffic {
         let users = tables.users.into_iter().take(MAX_USERS);
         self.earlier.get_or_init(|| Earlier {
             starts,
-            clients: Vec::from_iter(
-                clients.map(|row| (row.sums.client, row.sums.peer, row.peers, row.peaks)),
-            ),
+            clients: Vec::from_iter(clients.map(|row| (row.sums.client, row.sums.peer, row.peaks))),
             users: Vec::from_iter(users.map(|user| (user.name, user.peaks))),
         });
     }
@@ -102,22 +100,21 @@ impl Traffic {
             .get()
             .into_iter()
             .flat_map(|earlier| &earlier.clients);
-        let earlier = stored.map(|(client, peer, peers, peaks)| ClientRow {
+        let earlier = stored.map(|(client, peer, peaks)| ClientRow {
             sums: ClientSums {
                 client: client.clone(),
                 peer: *peer,
                 sums: Default::default(),
             },
-            peers: peers.clone(),
+            // Earlier IP addresses have no dates, so they would never expire.
+            peers: Default::default(),
             peaks: peaks.clone(),
             busiest: Default::default(),
             recent: Default::default(),
         });
-        let add = |row: &mut ClientRow, old: ClientRow| {
-            old.peaks.sightings().for_each(|seen| row.peaks.add(seen));
-            row.peers = old.peers.iter().chain(row.peers.iter()).collect();
-        };
-        joined(rows, earlier, MOST_CLIENTS, |row| &row.sums.client, add)
+        joined(rows, earlier, MOST_CLIENTS, |row| {
+            (&row.sums.client, &mut row.peaks)
+        })
     }
 
     pub(crate) fn with_earlier_users(&self, rows: Vec<UserSums>) -> Vec<UserSums> {
@@ -133,28 +130,26 @@ impl Traffic {
             busiest: Default::default(),
             recent: Default::default(),
         });
-        let add = |row: &mut UserSums, old: UserSums| {
-            old.peaks.sightings().for_each(|seen| row.peaks.add(seen));
-        };
-        joined(rows, earlier, MAX_USERS, |row| &row.name, add)
+        joined(rows, earlier, MAX_USERS, |row| (&row.name, &mut row.peaks))
     }
 }
 
-/// Adds each earlier row to the row with its name. Without one, it is added itself while there is room.
+/// Adds the peaks of each earlier row to the row with its name. Without one, it is added itself while there is room.
 fn joined<Row, Name: Clone + Hash + Eq>(
     mut rows: Vec<Row>,
     earlier: impl Iterator<Item = Row>,
     table_size: usize,
-    name: fn(&Row) -> &Name,
-    add: fn(&mut Row, Row),
+    name_and_peaks: fn(&mut Row) -> (&Name, &mut Peaks),
 ) -> Vec<Row> {
     let most = table_size.max(rows.len() + MIN_EARLIER_ROWS);
-    let names = rows.iter().map(|row| name(row).clone());
+    let names = rows.iter_mut().map(|row| name_and_peaks(row).0.clone());
     let positions = HashMap::<_, usize>::from_iter(names.zip(0..));
 
-    for old in earlier {
-        if let Some(row) = positions.get(name(&old)).and_then(|&at| rows.get_mut(at)) {
-            add(row, old);
+    for mut old in earlier {
+        let (name, peaks) = name_and_peaks(&mut old);
+        if let Some(row) = positions.get(name).and_then(|&at| rows.get_mut(at)) {
+            let (_, own) = name_and_peaks(row);
+            peaks.sightings().for_each(|seen| own.add(seen));
         } else if rows.len() < most {
             rows.push(old);
         }
