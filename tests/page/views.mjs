@@ -194,19 +194,19 @@ pageTest("an incident shows its clients, marks what is outdated, and skips the e
   problems.push(
     { ...problem, kind: "broker refused login", claimed_name: "sensor", claimed_client: "<b>gw-hall", text: "as sensor: no" },
     { ...problem, kind: "client id shared", client: "sensor", client_id: "twin", text: "two take turns" },
-    { ...problem, kind: "client denied", clients: 12, text: "--deny user:sensor", outdated: "rule deleted" },
+    { ...problem, kind: "client denied", who: "6 addresses, 12 ids", text: "--deny user:sensor", outdated: "rule deleted" },
     { ...problem, kind: "client held", text: "--rate 1msg/s", hint: "this client is in debt" });
   attention.push({ ...attention[2], summary: "read-ahead full", is_duplicate: true });
   Object.assign(attention[1], { recency: "ended", outdated: "ended" });
   attention[2].who = "gw-hall";
-  Object.assign(oversized[1], { rule: "--limit user:orders=2Mi", outdated: "rule changed" });
+  Object.assign(oversized[attention[0].refusals?.[0] ?? 0], { rule: "--limit user:orders=2Mi", outdated: "rule changed" });
   await visit.open();
-  await visit.has("#attention", "the default is 1 MiB; earlier ones met other limits", "38 min ago ended; 2 MiB", "TLS failed gw-hall");
+  await visit.has("#attention", "up to 1.5 MiB; the latest exceeded user:orders=2Mi", "38 min ago ended; 2 MiB", "TLS failed gw-hall");
   assert.deepEqual(await visit.texts("#attention .summary.quiet"), ["1 refused"]);
   assert.doesNotMatch(await page.innerText("#attention"), /Read-ahead|hides/);
 
   await visit.go("/problems");
-  assert.deepEqual((await visit.column("Problems", "Client")).slice(3), ["sensor <b>gw-hall", "sensor twin", "12 clients", ""]);
+  assert.deepEqual((await visit.column("Problems", "Client")).slice(3), ["sensor <b>gw-hall", "sensor twin", "6 addresses, 12 ids", ""]);
   await visit.has("main", "rule deleted; --deny user:sensor", "--rate 1msg/s; this client is in debt");
   await visit.go("/refusals");
   await visit.has("main", "--limit user:orders=2Mi (rule changed)");
@@ -229,8 +229,8 @@ pageTest("the peak is the tallest bar, also if that is the current one", async (
   assert.equal(Math.max(...all), all[49]);
 });
 
-pageTest("the details of a client name the busiest address of its user", async visit => {
-  visit.report.by_client[0].busiest_address = "camera/debug";
-  await visit.open("/overview?details=client&name=camera camera-0777&vhost=iot");
-  await visit.has("dialog", "User's busiest address camera/debug");
+pageTest("the first screen counts refused deliveries too", async visit => {
+  visit.report.denied.received.hour.messages = 5;
+  await visit.open();
+  await visit.has("#state", "Refused in the last hour 51 46 of 973,836 sent, 5 of 973,790 received");
 });

@@ -5,8 +5,7 @@ use std::collections::HashMap;
 use gate::Direction;
 
 use super::marks::NO_USER;
-use super::search::parts;
-use super::{AddressReport, ClientName, FullReport, GroupReport, MessageReport};
+use super::{ClientName, FullReport, GroupReport, MessageReport};
 use crate::services::names::MARK;
 use crate::services::traffic::ProblemReport;
 
@@ -75,14 +74,6 @@ pub(super) fn link_rows(full: &mut FullReport) {
         });
     }
 
-    let busiest = busiest_addresses(&full.by_address);
-    for row in full.by_user.iter_mut().chain(&mut full.by_client) {
-        let key = (row.user.as_deref().unwrap_or(NO_USER), row.vhosts.first());
-        let is_sender = row.sent.traffic.latest.hour.messages > 0 && row.by_vhost.is_empty();
-        let address = busiest.get(&key).filter(|_| is_sender);
-        row.busiest_address = address.map(|address| (*address).clone());
-    }
-
     for row in full.by_address.iter_mut().filter(|it| it.over_limit > 0) {
         row.refusals = indexes(oversized, |entry| {
             let address = &entry.message.address;
@@ -96,23 +87,6 @@ pub(super) fn link_rows(full: &mut FullReport) {
             part.refusals = in_vhost(&row.refusals, part.vhosts.first());
         }
     }
-}
-
-/// For each user and vhost, the address with the most messages among those to which that user sends.
-fn busiest_addresses(rows: &[AddressReport]) -> HashMap<(&str, Option<&String>), &String> {
-    let messages = |row: &&AddressReport| row.load.map_or(0, |load| load.messages);
-    let rows = rows.iter().flat_map(|row| parts(row, &row.by_vhost));
-    let mut rows = Vec::from_iter(rows.filter(|row| messages(row) > 0));
-    rows.sort_by_key(messages);
-
-    // A busier address replaces those before it.
-    let mut busiest = HashMap::new();
-    for row in rows {
-        for user in &row.users {
-            busiest.insert((user.as_str(), row.vhosts.first()), &row.address);
-        }
-    }
-    busiest
 }
 
 /// Whether a row of `by_client` is that of this client.

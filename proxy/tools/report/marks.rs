@@ -13,9 +13,9 @@ use super::{FullReport, GroupDirection, GroupReport, Mark, RuleReport, SPAN_SECO
 use crate::services::names::MARK;
 use crate::services::telemetry::Restraint;
 use crate::services::traffic::{
-    Latest, MARKED, MAX_COUNTED, MAX_USERS, MOST_CLIENTS, MOST_MESSAGES, ProblemKind, ProblemReport,
+    Latest, MARKED, MAX_USERS, MOST_CLIENTS, MOST_MESSAGES, ProblemKind, ProblemReport,
 };
-use crate::tools::shared::text::is_near;
+use crate::tools::shared::text::{denied_clients, is_near};
 
 /// Whether sizegate refuses anything.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -50,7 +50,7 @@ pub(crate) fn with_marks(mut full: FullReport) -> FullReport {
 
     for problem in &mut full.problems {
         upgrade(problem);
-        problem.clients_is_lower_bound = problem.clients == Some(MAX_COUNTED);
+        problem.who = denied_clients(&[problem]);
     }
     mark_outdated(&mut full);
 
@@ -88,7 +88,9 @@ fn upgrade(problem: &mut ProblemReport) {
         return;
     }
     let text = problem.text.clone();
-    let (rule, hint) = text.split_once("; ").unzip();
+    // A name in a rule may contain a semicolon too, but both hints of these versions are about a backlog.
+    let parts = text.rsplit_once("; ");
+    let (rule, hint) = parts.filter(|(_, hint)| hint.contains(" backlog")).unzip();
     let rule = rule.unwrap_or(&text);
 
     // Only 0.1.11 has added the hint of a debt to the text.

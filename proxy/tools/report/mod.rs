@@ -378,9 +378,6 @@ pub(crate) struct GroupReport {
     /// A snapshot does not know the MQTT version, and only 5.0 advertises a limit.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) may_withhold: bool,
-    /// Of the addresses to which its user sends, the one with the most messages. No table has those of one client.
-    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
-    pub(crate) busiest_address: Option<String>,
     /// Indexes into `oversized`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) refusals: Vec<usize>,

@@ -4,7 +4,6 @@
 
 use std::collections::HashSet;
 
-use gate::internal::RuleName;
 use serde::Serialize;
 
 use super::{FullReport, OversizedReport};
@@ -25,15 +24,25 @@ pub(crate) enum Recency {
 
 impl Recency {
     pub(crate) fn of_problem(full: &FullReport, problem: &ProblemReport) -> Self {
-        // Shared allowances are reported once, but last until the rules change.
-        let is_shared = problem.is(&ProblemKind::OneAddress);
+        // A full read-ahead is recorded when it fills, and stays full for as long as its client is delayed.
+        // So the problems of one client under one rule end together.
+        let is_related = |other: &&ProblemReport| {
+            let is_same_client = other.client == problem.client && other.vhost == problem.vhost;
+            problem.rule.is_some() && other.rule == problem.rule && is_same_client
+        };
+        let related = || full.problems.iter().filter(is_related);
+        let ages = related().map(|other| other.age_seconds);
+        let by_age = Self::of_age(full, ages.min().unwrap_or(problem.age_seconds));
+
         match problem.outdated {
             // The bytes of a client still wait after its rate has been changed.
-            _ if problem.waiting_bytes.is_some() => Self::Now,
-            Some(_) => Self::Ended,
-            None if problem.is_lasting() => Self::Now,
-            None if is_shared => Self::Recent,
-            None => Self::of_age(full, problem.age_seconds),
+            _ if related().any(|other| other.waiting_bytes.is_some()) => Self::Now,
+            Some(Outdated::RuleDeleted) => Self::Ended,
+            _ if problem.is_lasting() => Self::Now,
+            _ if RECORDED_ONCE.iter().any(|kind| problem.is(kind)) => Self::Recent,
+            // The new limit may delay the client too, which is recorded only up to a minute later.
+            Some(Outdated::RuleChanged) => by_age.max(Self::Recent),
+            _ => by_age,
         }
     }
 
@@ -45,9 +54,9 @@ impl Recency {
     }
 
     pub(super) fn of_age(full: &FullReport, age_seconds: u64) -> Self {
-        // A snapshot knows nothing about the time since it was taken.
-        let unknown = full.sources.first().map_or(0, |oldest| oldest.age_seconds);
-        match age_seconds.saturating_sub(unknown) {
+        match age_seconds {
+            // A snapshot knows neither the backlogs, nor what has happened since it was taken.
+            _ if !full.sources.is_empty() => Self::Recent,
             ..NOW_SECONDS => Self::Now,
             NOW_SECONDS..RECENT_SECONDS => Self::Recent,
             RECENT_SECONDS.. => Self::Ended,
@@ -89,7 +98,7 @@ pub(super) fn mark_outdated(full: &mut FullReport) {
 struct CurrentRules<'a> {
     texts: HashSet<&'a str>,
     /// The flags and selectors, without their limits.
-    names: HashSet<RuleName<'a>>,
+    names: HashSet<&'a str>,
     /// False if the report lists only some rules, or those of only some nodes.
     is_known: bool,
 }
@@ -101,7 +110,7 @@ impl<'a> CurrentRules<'a> {
         let with_limits = texts.iter().filter(|text| !text.starts_with("--deny "));
         Self {
             texts: texts.iter().map(String::as_str).collect(),
-            names: with_limits.map(|text| RuleName::of(text)).collect(),
+            names: with_limits.map(|text| without_limit(text)).collect(),
             is_known: full.unlisted_rules == 0 && digests.len() <= 1,
         }
     }
@@ -113,7 +122,6 @@ impl<'a> CurrentRules<'a> {
             return None;
         }
         let rule = without_signatures(rule);
-        let name = RuleName::of(&rule);
         // Some limits come from no rule of the file, such as the least one for management addresses.
         let is_listed = [
             "--limit ",
@@ -125,7 +133,7 @@ impl<'a> CurrentRules<'a> {
         .iter()
         .any(|flag| rule.starts_with(flag));
 
-        match self.names.contains(&name) {
+        match self.names.contains(without_limit(&rule)) {
             _ if !is_listed || self.texts.contains(&*rule) => None,
             true => Some(Outdated::RuleChanged),
             false => Some(Outdated::RuleDeleted),
@@ -133,6 +141,23 @@ impl<'a> CurrentRules<'a> {
     }
 }
 
+/// The flag and the selectors of a rule. A default, such as `--rate 3msg/s`, has only a flag.
+fn without_limit(rule: &str) -> &str {
+    let parts = rule.rsplit_once('=').or(rule.split_once(' '));
+    parts.map_or(rule, |(name, _limit)| name)
+}
+
+/// These are recorded once for a connection or a process, although their cause lasts. So their age proves no end.
+const RECORDED_ONCE: [ProblemKind; 8] = [
+    ProblemKind::WouldBeDenied,
+    ProblemKind::Quota("client would be held"),
+    ProblemKind::OneAddress,
+    ProblemKind::OtherAddress,
+    ProblemKind::UnknownForwarded,
+    ProblemKind::UncheckedWebSocket,
+    ProblemKind::LeftAtDelivery,
+    ProblemKind::MissedRefusal,
+];
 /// The current rates cover as much.
 const NOW_SECONDS: u64 = 10;
 /// The delays of a connection are recorded only once a minute, so a shorter silence is no end.

@@ -212,7 +212,6 @@ impl Rows<'_> {
             may_withhold: self.0.advertises_limits && is_told && sent.traffic.limit > 0,
             by_vhost: Vec::new(),
             found_by: Vec::new(),
-            busiest_address: None,
             refusals: Vec::new(),
             problems: Vec::new(),
             sent,

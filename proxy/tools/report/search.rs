@@ -385,7 +385,7 @@ fn of_attention(item: &Attention, common: &[usize], full: &FullReport) -> FoundB
 }
 
 /// The parts of a row, or the row itself if it has none.
-pub(super) fn parts<'a, T>(row: &'a T, by_vhost: &'a [T]) -> &'a [T] {
+fn parts<'a, T>(row: &'a T, by_vhost: &'a [T]) -> &'a [T] {
     if by_vhost.is_empty() {
         std::slice::from_ref(row)
     } else {

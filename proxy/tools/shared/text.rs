@@ -1,5 +1,6 @@
 //! Numbers and tables as text for a terminal.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::Serialize;
@@ -7,8 +8,7 @@ use unicode_width::UnicodeWidthStr;
 
 use super::draft::size_text;
 use crate::services::names::is_deceptive;
-use crate::services::traffic::{Outdated, ProblemReport};
-use crate::settings::cli::counted;
+use crate::services::traffic::{MAX_COUNTED, Outdated, ProblemReport};
 
 /// A table with a title.
 #[derive(Debug)]
@@ -201,19 +201,28 @@ pub(crate) fn with_hint(ProblemReport { text, hint, .. }: &ProblemReport) -> Str
     }
 }
 
-/// The clients that some denials have met, as in `12 clients`; none unless there are several.
-pub(crate) fn client_count<'a>(
-    denials: impl IntoIterator<Item = &'a ProblemReport>,
-) -> Option<String> {
-    let mut clients = 0_usize;
-    let mut bound = "";
-    for denial in denials {
-        clients = clients.saturating_add(denial.clients.unwrap_or(0));
-        if denial.clients_is_lower_bound {
-            bound = "at least ";
-        }
-    }
-    (clients > 1).then(|| format!("{bound}{}", counted(clients, "client")))
+/// What is known about the clients of some denials, as in `6 addresses, 12 ids`; none for one address and one id.
+///
+/// It names no number of clients, because one device may log in with a new id each time.
+pub(crate) fn denied_clients(denials: &[&ProblemReport]) -> Option<String> {
+    // Several nodes may have denied the same client, so their counts do not add up.
+    let ids = denials.iter().filter_map(|it| it.id_count).max()?;
+    let addresses = denials.iter().filter_map(|it| it.peer_count).max()?;
+    let peers = BTreeSet::from_iter(denials.iter().filter_map(|it| it.peer));
+    let bound = match denials.len() > 1 || ids.max(addresses) >= MAX_COUNTED {
+        true => "≥",
+        false => "",
+    };
+
+    let from = match addresses.max(peers.len()) {
+        ..=1 if ids <= 1 => return None,
+        ..=1 => peers.first()?.to_string(),
+        several => format!("{bound}{several} addresses"),
+    };
+    Some(match ids {
+        ..=1 => from,
+        several => format!("{from}, {bound}{several} ids"),
+    })
 }
 
 /// A text about a problem or a refusal, after the mark of an outdated one. A narrow screen cuts off the end.

@@ -280,9 +280,11 @@ pub(super) struct Problem {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) hint: Option<String>,
     pub(super) count: u64,
-    /// The different clients of a denial; none up to 0.1.11.
+    /// The different client ids and IP addresses of a denial; none up to 0.1.11.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) clients: Option<usize>,
+    pub(super) id_count: Option<usize>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) peer_count: Option<usize>,
     pub(super) age: u32,
 }
 

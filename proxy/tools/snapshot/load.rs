@@ -16,9 +16,9 @@ use tokio::time::Instant;
 use super::format::{self, Spans, Ways};
 use crate::services::names::{ClientKey, bounded};
 use crate::services::traffic::{
-    ClientRow, ClientSums, DatedSize, EarlierStarts, Figures, Latest, MAX_COUNTED, MAX_OF_KIND,
-    MAX_SHARERS, Note, NotedMessage, Peaks, ProblemReport, RuleSizes, Sighting, SizeClass, Sums,
-    Tally, UserSums,
+    ClientRow, ClientSums, DatedSize, EarlierStarts, Figures, Latest, MAX_OF_KIND, MAX_SHARERS,
+    Note, NotedMessage, Peaks, ProblemReport, RuleSizes, Sighting, SizeClass, Sums, Tally,
+    UserSums,
 };
 use crate::tools::report::observed::{Observed, Oversized};
 use crate::tools::report::{RuleReport, VolumeReport};
@@ -305,8 +305,9 @@ impl Loader<'_> {
             rule: problem.rule.clone(),
             hint: problem.hint.as_deref().map(text),
             count: count(problem.count),
-            clients: problem.clients.map(|clients| clients.min(MAX_COUNTED)),
-            clients_is_lower_bound: false,
+            id_count: problem.id_count,
+            peer_count: problem.peer_count,
+            who: None,
             outdated: None,
             waiting_bytes: None,
             age_seconds: self.age.as_secs() + u64::from(problem.age),

@@ -266,7 +266,8 @@ fn problem(problem: &ProblemReport) -> format::Problem {
         rule: problem.rule.clone(),
         hint: problem.hint.clone(),
         count: problem.count,
-        clients: problem.clients,
+        id_count: problem.id_count,
+        peer_count: problem.peer_count,
         age: seconds(Duration::from_secs(problem.age_seconds)),
     }
 }

@@ -8,11 +8,10 @@ use super::columns::{
 };
 use super::filter::Filter;
 use super::query::{Query, Sort};
-use super::tables::{
-    Listing, Output, Row, TableScope, headline, limits, problems, timeline, traffic,
-};
+use super::tables::{Listing, Row, TableScope, headline, limits, problems, timeline, traffic};
 use crate::tools::report::FullReport;
 use crate::tools::report::marks::WITHHELD;
+use crate::tools::shared::draft::size_text;
 use crate::tools::shared::text::{Heading, TitledTable, age, printable};
 
 pub(crate) fn everything(full: &FullReport, filter: &str) -> Vec<String> {
@@ -21,7 +20,7 @@ pub(crate) fn everything(full: &FullReport, filter: &str) -> Vec<String> {
         query: &Query::new(filter, Sort::Bytes),
         filter: Filter::new(full, filter),
         taken: SystemTime::now(),
-        output: Output::Once,
+        limit: size_text,
     };
 
     let troubles = match (problems::oversized(scope), problems::problems(scope)) {

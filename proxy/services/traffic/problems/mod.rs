@@ -9,7 +9,7 @@ pub(super) mod loops;
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Mutex, MutexGuard, Weak};
@@ -41,8 +41,9 @@ struct ListedProblem {
     /// The waiting bytes of each delayed connection. Each entry belongs to an open connection, or to one that has ended
     /// since the problem last happened.
     backlogs: Vec<Weak<AtomicUsize>>,
-    /// Hashes of the clients that its rule has denied; at most [`MAX_COUNTED`].
-    denied: BTreeSet<u64>,
+    /// Hashes of the client ids and of the IP addresses that its rule has denied; at most [`MAX_COUNTED`] of each.
+    denied_ids: BTreeSet<u64>,
+    denied_peers: BTreeSet<u64>,
 }
 
 impl ListedProblem {
@@ -53,7 +54,8 @@ impl ListedProblem {
             at: Instant::now(),
             logged_at: None,
             backlogs: Vec::new(),
-            denied: BTreeSet::new(),
+            denied_ids: BTreeSet::new(),
+            denied_peers: BTreeSet::new(),
         }
     }
 
@@ -109,11 +111,14 @@ pub(crate) struct ProblemReport {
     pub(crate) hint: Option<String>,
     /// How often it happened.
     pub(crate) count: u64,
-    /// The different clients that a denial has met, up to [`MAX_COUNTED`]. `count` also grows with each retry.
+    /// The different client ids and IP addresses of a denial, up to [`MAX_COUNTED`]. `count` also grows with each retry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) clients: Option<usize>,
-    #[serde(skip_deserializing, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) clients_is_lower_bound: bool,
+    pub(crate) id_count: Option<usize>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) peer_count: Option<usize>,
+    /// What the views show instead of the latest client, if there are several of either.
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub(crate) who: Option<String>,
     /// The bytes of a delayed client that wait in sizegate now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) waiting_bytes: Option<u64>,
@@ -161,8 +166,9 @@ impl ProblemReport {
             rule: None,
             hint: None,
             count: 1,
-            clients: None,
-            clients_is_lower_bound: false,
+            id_count: None,
+            peer_count: None,
+            who: None,
             outdated: None,
             waiting_bytes: None,
             age_seconds: 0,
@@ -267,12 +273,10 @@ impl ProblemList {
         let Some(known) = list.iter_mut().find(|known| known.report.is_like(&report)) else {
             return is_due.then_some(1);
         };
-        // A login may be denied before its vhost is known, so that tells no clients apart.
-        let client = (fields.identity.user, fields.identity.client, report.peer);
-        if known.denied.len() < MAX_COUNTED {
-            let hasher = BuildHasherDefault::<DefaultHasher>::default();
-            known.denied.insert(hasher.hash_one(client));
+        if let Some(id) = fields.identity.client.filter(|id| !id.is_empty()) {
+            count_once(&mut known.denied_ids, id);
         }
+        count_once(&mut known.denied_peers, report.peer);
         is_due.then_some(known.report.count)
     }
 
@@ -383,32 +387,32 @@ impl ProblemList {
     fn count(&self, kind: ProblemKind, mut report: ProblemReport) -> bool {
         let mut list = self.current();
         let is_of_kind = |known: &ListedProblem| known.report.is(&kind);
-        let mut logged_at = None;
-        let mut backlogs = Vec::new();
-        let mut denied = BTreeSet::new();
-        if let Some(at) = list.iter().position(|known| known.report.is_like(&report)) {
-            let earlier = list.remove(at);
-            report.count += earlier.report.count;
-            let ids = earlier
-                .report
-                .claimed_client
-                .into_iter()
-                .chain(earlier.report.earlier_clients);
-            let others = ids.filter(|id| Some(id) != report.claimed_client.as_ref());
-            report.earlier_clients = others.take(MAX_OF_KIND).collect();
-            logged_at = earlier.logged_at;
-            backlogs = earlier.backlogs;
-            denied = earlier.denied;
-        } else if list.iter().filter(|known| is_of_kind(known)).count() >= MAX_OF_KIND
-            && let Some(oldest) = list.iter().position(is_of_kind)
-        {
-            logged_at = list.remove(oldest).logged_at;
-        }
+        let mut problem = match list.iter().position(|known| known.report.is_like(&report)) {
+            Some(at) => {
+                let earlier = list.remove(at);
+                report.count += earlier.report.count;
+                let ids = earlier.report.claimed_client.into_iter();
+                let ids = ids.chain(earlier.report.earlier_clients);
+                let others = ids.filter(|id| Some(id) != report.claimed_client.as_ref());
+                report.earlier_clients = others.take(MAX_OF_KIND).collect();
+                ListedProblem {
+                    kind,
+                    report,
+                    at: Instant::now(),
+                    ..earlier
+                }
+            }
+            None => {
+                let is_full = list.iter().filter(|known| is_of_kind(known)).count() >= MAX_OF_KIND;
+                let oldest = list.iter().position(is_of_kind).filter(|_| is_full);
+                ListedProblem {
+                    logged_at: oldest.and_then(|at| list.remove(at).logged_at),
+                    ..ListedProblem::new(kind, report)
+                }
+            }
+        };
 
-        let mut problem = ListedProblem::new(kind, report);
-        problem.backlogs = backlogs;
-        problem.denied = denied;
-        let is_due = problem.take_warning(logged_at);
+        let is_due = problem.take_warning(problem.logged_at);
         list.push(problem);
         is_due
     }
@@ -457,7 +461,14 @@ impl ProblemList {
         let aged = |problem: &ListedProblem| ProblemReport {
             age_seconds: problem.at.elapsed().as_secs(),
             waiting_bytes: problem.waiting_bytes(),
-            clients: Some(problem.denied.len()).filter(|clients| *clients > 0),
+            id_count: problem
+                .report
+                .is_denial()
+                .then_some(problem.denied_ids.len()),
+            peer_count: problem
+                .report
+                .is_denial()
+                .then_some(problem.denied_peers.len()),
             ..problem.report.clone()
         };
         let mut problems: Vec<_> = self.current().iter().rev().map(aged).collect();
@@ -482,6 +493,12 @@ impl ProblemList {
     }
 }
 
+fn count_once(hashes: &mut BTreeSet<u64>, value: impl Hash) {
+    if hashes.len() < MAX_COUNTED {
+        hashes.insert(BuildHasherDefault::<DefaultHasher>::default().hash_one(value));
+    }
+}
+
 fn claimed_name(fields: &ConnectionFields<'_>) -> Option<String> {
     let [.., claimed] = names(fields);
     claimed.filter(|name| !name.is_empty()).map(String::from)
@@ -491,6 +508,6 @@ fn claimed_name(fields: &ConnectionFields<'_>) -> Option<String> {
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// The most problems of one kind. With the longest texts, they take 11 KiB.
 pub(crate) const MAX_OF_KIND: usize = 16;
-/// The most clients that a denial counts. Their hashes take about 16 KiB.
+/// The most ids, and the most addresses, that a denial counts. Their hashes take about 32 KiB.
 pub(crate) const MAX_COUNTED: usize = 1_000;
 const KEPT: Duration = Duration::from_secs(60 * 60);

@@ -40,7 +40,7 @@ pub(crate) struct Attention {
     pub(crate) age_seconds: Option<u64>,
     #[serde(flatten)]
     pub(crate) largest: Option<SizeAndLimit>,
-    /// The rule of that limit, or the one that has caused the problems.
+    /// The rule of that limit. Scripts expect a size wherever they find this key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) rule: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -138,7 +138,10 @@ pub(super) fn attention(full: &FullReport) -> Vec<Attention> {
             .largest
             .as_ref()
             .and_then(|largest| percent(largest.size, largest.limit));
+        // A tight limit has harmed nobody yet, so it follows even what has ended.
+        let is_tight_limit = matches!(entry.kind, Concern::TooLow | Concern::Near);
         (
+            is_tight_limit,
             entry.recency,
             entry.severity,
             entry.kind,
@@ -266,18 +269,16 @@ fn over_limit(
     };
 
     let rows = by_kind.into_iter().filter_map(|(kind, refusals)| {
-        let messages = linked(&full.oversized, &refusals).map(|it| &it.message);
+        let entries = linked(&full.oversized, &refusals);
+        let messages = entries.clone().map(|it| &it.message);
         // The list has the newest first.
-        let latest = full.oversized.get(*refusals.first()?)?;
-        // The largest message may have met another rule, which does not explain what is refused now.
-        let rule = &latest.message.rule;
-        let under_rule = messages.clone().filter(|it| it.rule == *rule);
-        let has_other_rules = messages.clone().any(|it| it.rule != *rule);
-        let largest = under_rule.max_by_key(|it| it.size)?;
-        let largest = SizeAndLimit {
-            size: largest.size,
-            limit: latest.message.limit,
-        };
+        let latest = messages.clone().next()?;
+        let largest = messages.clone().max_by_key(|it| it.size)?;
+        // A sender may have met several rules. If one is still in force, the entry must not say that its rule is gone.
+        let most_current = entries.min_by_key(|it| {
+            let is_gone = it.outdated.is_some_and(|mark| mark != Outdated::Ended);
+            (Recency::of_refusal(full, it), is_gone)
+        })?;
 
         let listed = messages
             .clone()
@@ -287,21 +288,29 @@ fn over_limit(
 
         let mut entry = Attention {
             several_clients,
-            recency: Recency::of_refusal(full, latest),
-            outdated: latest.outdated,
+            recency: Recency::of_refusal(full, most_current),
+            outdated: most_current.outdated,
             age_seconds: messages.map(|it| it.age_seconds).min(),
-            refusals,
+            refusals: refusals.clone(),
             ..about_size(
                 kind,
                 name,
                 direction,
                 exact(kind).filter(|count| *count > 0).unwrap_or(listed),
-                largest,
-                rule,
+                SizeAndLimit {
+                    size: largest.size,
+                    limit: largest.limit,
+                },
+                &largest.rule,
             )
         };
-        if has_other_rules {
-            entry.detail += "; earlier ones met other limits";
+        // The rule of the largest message does not explain what is refused now.
+        if (&latest.rule, latest.limit) != (&largest.rule, largest.limit) {
+            let limit = match is_default(&latest.rule) {
+                true => format!("the default of {}", exact_limit(latest.limit)),
+                false => without_flag(&latest.rule).to_owned(),
+            };
+            entry.detail = format!("up to {}; the latest exceeded {limit}", bytes(largest.size));
         }
         Some(entry)
     });
@@ -371,11 +380,9 @@ fn about_size(
         Concern::Problem => unreachable!("a problem has no size"),
     };
 
-    let source = match rule {
-        "--max-message-size" | "--max-receive-size" => {
-            format!("the default is {}", exact_limit(largest.limit))
-        }
-        rule => format!("the rule is {}", without_flag(rule)),
+    let source = match is_default(rule) {
+        true => format!("the default is {}", exact_limit(largest.limit)),
+        false => format!("the rule is {}", without_flag(rule)),
     };
     let bound = if messages > 1 { "up to " } else { "" };
 
@@ -390,6 +397,10 @@ fn about_size(
         rule: Some(rule.to_owned()),
         ..Attention::default()
     }
+}
+
+fn is_default(rule: &str) -> bool {
+    matches!(rule, "--max-message-size" | "--max-receive-size")
 }
 
 fn without_flag(rule: &str) -> &str {

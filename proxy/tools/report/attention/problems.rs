@@ -12,7 +12,7 @@ use crate::settings::cli::counted;
 use crate::tools::report::FullReport;
 use crate::tools::report::links::linked;
 use crate::tools::report::recency::Recency;
-use crate::tools::shared::text::{client_count, with_backlog, with_hint};
+use crate::tools::shared::text::{denied_clients, with_backlog, with_hint};
 
 /// What the problems of one finding have in common.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -98,7 +98,6 @@ fn finding(full: &FullReport, matter: Matter<'_>, indexes: Vec<usize>) -> Option
         outdated: most_current.outdated,
         summary: latest.kind.clone(),
         detail: latest.text.clone(),
-        rule: latest.rule.clone(),
         age_seconds: Some(latest.age_seconds),
         ..Attention::default()
     };
@@ -167,7 +166,7 @@ fn describe_rule(finding: &mut Attention, rule: &str, problems: &[&ProblemReport
         finding.name = selectors.to_owned();
         // A dry run may have counted the same clients before.
         let denials = problems.iter().filter(|it| it.kind == finding.summary);
-        let clients = client_count(denials.copied());
+        let clients = denied_clients(&Vec::from_iter(denials.copied()));
         finding.who = clients.map(|clients| format!("{selectors} ({clients})"));
     }
 }

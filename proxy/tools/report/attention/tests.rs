@@ -11,6 +11,7 @@ use crate::services::traffic::tests::fields_of;
 use crate::services::traffic::{MAX_COUNTED, ProblemKind};
 use crate::tools::report::FullReport;
 use crate::tools::report::collect::Suggestion;
+use crate::tools::shared::text::denied_clients;
 use crate::tools::snapshot::Snapshots;
 use crate::tools::tests::site::TestSite;
 use crate::tools::top::once::everything;
@@ -195,8 +196,14 @@ fn a_client_has_its_own_refusals_and_those_that_it_shares_with_its_user() {
 fn the_problems_of_one_rate_are_one_row() {
     let site = TestSite::new("--rate user:a=1msg/s\n--connections 1");
     for (kind, text) in [
-        ("held client closed", "--rate user:a=1msg/s; a debt"),
-        ("client held", "--rate user:a=1msg/s; a debt"),
+        (
+            "held client closed",
+            "--rate user:a=1msg/s; in debt for its backlog",
+        ),
+        (
+            "client held",
+            "--rate user:a=1msg/s; in debt for its backlog",
+        ),
         ("connection ended while delayed", "--rate user:a=1msg/s"),
         ("client delayed", "--rate user:a=1msg/s"),
         ("client delayed", "--rate user:a=1msg/s"),
@@ -213,6 +220,8 @@ fn the_problems_of_one_rate_are_one_row() {
             "b: client held: --connections 1",
         ]
     );
+    // Scripts take each entry with a rule for one with a size and a limit.
+    assert!(site.report().attention.iter().all(|it| it.rule.is_none()));
     let list = site.report().attention.into_iter();
     assert_eq!(
         json!(Vec::from_iter(
@@ -246,6 +255,7 @@ fn a_problem_of_an_older_sizegate_gets_its_rule_and_its_hint() {
             format!("--rate 2msg/s; {BURST}"),
         ),
         ("TLS failed", "no rule; no hint".to_owned()),
+        ("client denied", "--deny user:a; b".to_owned()),
     ] {
         site.add_problem(ProblemKind::Quota(kind), "a", &text);
     }
@@ -259,10 +269,11 @@ fn a_problem_of_an_older_sizegate_gets_its_rule_and_its_hint() {
             ["--rate 1msg/s", "--rate 1msg/s", DEBT],
             [format!("--rate 2msg/s; {BURST}"), "--rate 2msg/s", BURST],
             ["no rule; no hint", null, null],
+            ["--deny user:a; b", "--deny user:a; b", null],
         ])
     );
     assert_eq!(
-        rows(&site)[1..],
+        Vec::from_iter(rows(&site).into_iter().filter(|row| row.contains("--rate"))),
         [
             format!("a: client held: --rate 1msg/s; {DEBT}"),
             format!("a: read-ahead would be full: --rate 2msg/s; {BURST}"),
@@ -304,17 +315,21 @@ async fn what_is_happening_comes_before_what_is_recent_and_what_has_ended() {
             ["meter7", "now", null],
             ["new", "now", null],
             ["recent", "recent", null],
-            ["near", "recent", null],
             ["solved", "ended", "ended"],
             ["renewed", "ended", "ended"],
+            ["near", "recent", null],
         ])
     );
     let mut desk = Desk::new(site.report());
     desk.expect("", &["meter7 client delayed", "!solved 1 refused"]);
     desk.expect("/solved\n", &["solved 1 refused 1m ended; 2Ki"]);
 
+    // A snapshot lacks the backlog, so it cannot tell what has ended.
+    let [_, stored] = both_reports(&site);
+    assert!(stored.attention.iter().all(|it| it.outdated.is_none()));
+
     drop(backlog);
-    assert_eq!(order(&site)[5], json!(["meter7", "ended", "ended"]));
+    assert_eq!(order(&site)[4], json!(["meter7", "ended", "ended"]));
 }
 
 #[tokio::test(start_paused = true)]
@@ -363,11 +378,12 @@ fn an_entry_whose_rule_is_no_longer_in_force_is_marked_and_comes_last() {
             json!([
                 ["kept", null],
                 ["c", null],
+                // The new rate may delay it too.
+                ["b", "rule changed"],
                 ["default", "rule changed"],
                 ["deleted", "rule deleted"],
                 ["raised", "rule changed"],
                 ["user:CN=a", "rule deleted"],
-                ["b", "rule changed"],
             ])
         );
         expect(
@@ -394,14 +410,22 @@ fn an_entry_names_the_rule_of_its_latest_refusal() {
                 entry["limit"],
                 entry["rule"]
             ]),
-            json!(["5 refused", 500, 16, "--limit address:image=16"])
+            json!(["5 refused", 3 << 20, 1 << 20, "--max-message-size"])
+        );
+        assert_eq!(
+            entry["detail"],
+            "up to 3Mi; the latest exceeded address:image=16"
         );
     }
+
+    // The default is still in force.
+    site.node.reload("--max-message-size 1Mi");
+    assert_eq!(site.report().attention[0].outdated, None);
 
     site.send("camera", "c", "video", 2 << 20);
     assert_eq!(
         rows(&site)[0],
-        "camera: 6 refused: up to 3Mi; the default is 1Mi; earlier ones met other limits"
+        "camera: 6 refused: up to 3Mi; the default is 1Mi"
     );
 }
 
@@ -413,7 +437,11 @@ fn a_narrow_screen_has_the_client_id_of_a_refused_login() {
     problems.add_refused_login(&login(device("sensor", ID, 1)), "not authorized");
     let mut desk = Desk::new(site.report());
     desk.expect("", &[&format!("{ID} broker refused login")]);
-    desk.expect("2", &[&format!("{ID} 10.0.0.1 broker refused login")]);
+    desk.expect(
+        "2",
+        &[&format!("{ID} broker refused login 1 0s as sensor: not")],
+    );
+    desk.expect("↓\n", &[&format!("{ID} 10.0.0.1")]);
 
     for (host, who) in [(1, "roof and others"), (2, "roof (2 clients)")] {
         problems.add_refused_login(&login(device("sensor", "roof", host)), "not authorized");
@@ -422,13 +450,17 @@ fn a_narrow_screen_has_the_client_id_of_a_refused_login() {
 }
 
 #[test]
-fn a_denial_counts_its_clients_but_not_their_retries() {
+fn a_denial_counts_its_ids_and_addresses_but_not_their_retries() {
     const RULE: &str = "--deny user:sensor";
     let site = TestSite::new(RULE);
     let deny = |fields: ConnectionFields<'_>| restrain(&site, Restraint::Denied, RULE, fields);
     deny(device("sensor", "d0", 0));
     let lines = everything(&site.report(), "").join("\n");
     expect(&lines, &["client denied sensor d0 10.0.0.0"]);
+
+    // One device may have a new id at each login.
+    deny(device("sensor", "d1", 0));
+    Desk::new(site.report()).expect("2", &["10.0.0.0, 2 ids client denied"]);
 
     for number in 0..12 {
         let id = format!("d{number}");
@@ -438,15 +470,18 @@ fn a_denial_counts_its_clients_but_not_their_retries() {
     }
     for report in both_reports(&site) {
         let lines = everything(&report, "client:d3").join("\n");
-        expect(&lines, &["0s 25", "client denied 12 clients --deny"]);
-        Desk::new(report).expect("", &["user:sensor (12 clients) client denied"]);
+        expect(
+            &lines,
+            &["0s 26", "client denied 6 addresses, 12 ids --deny"],
+        );
+        Desk::new(report).expect("", &["user:sensor (6 addresses, 12 ids) client denied"]);
     }
 
     for number in 0..2 * MAX_COUNTED {
         deny(device("sensor", &number.to_string(), 1));
     }
-    assert_eq!(site.report().problems[0].clients, Some(MAX_COUNTED));
-    Desk::new(site.report()).expect("2", &["at least 1000 clients client denied"]);
+    assert_eq!(site.report().problems[0].id_count, Some(MAX_COUNTED));
+    Desk::new(site.report()).expect("2", &["≥1000 ids client denied"]);
 }
 
 #[test]
@@ -466,5 +501,62 @@ fn a_debtor_that_is_delayed_and_then_held_is_one_client() {
         restrain(&site, Restraint::Held, RULE, login(held));
         restrain(&site, Restraint::HoldExpired, RULE, login(held));
         assert_eq!(site.report().attention[0].name, name);
+    }
+}
+
+#[test]
+fn the_denials_of_several_nodes_do_not_add_up() {
+    const RULE: &str = "--deny user:sensor";
+    let [one, same, other] = [1, 1, 2].map(|host| {
+        let site = TestSite::new(RULE);
+        restrain(&site, Restraint::Denied, RULE, device("sensor", "d", host));
+        site.report().problems.remove(0)
+    });
+    assert_eq!(denied_clients(&[&one, &same]), None);
+    assert_eq!(denied_clients(&[&one, &other]).unwrap(), "≥2 addresses");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_problem_that_is_not_repeated_while_it_lasts_does_not_end_by_its_age() {
+    const RATE: &str = "--rate 1msg/s";
+    let site = TestSite::new(&format!("{RATE}\n--connections 1\n--deny user:u"));
+    let services = &site.node.0.services;
+    for (restraint, rule) in [
+        (Restraint::Denied, "--deny user:u"),
+        (Restraint::Held, "--connections 1"),
+    ] {
+        let event = QuotaEvent::new(restraint, rule.into(), Mode::DryRun);
+        event.report(&services.metrics, &services.traffic, &device("u", "", 1));
+    }
+    site.add_problem(ProblemKind::OtherAddress, "u", "broker2:5672");
+    let backlog = restrain(&site, Restraint::Delayed, RATE, device("u", "", 1));
+    restrain(&site, Restraint::Overflow(None), RATE, device("u", "", 1));
+    site.skip(100).await;
+
+    let ended = || {
+        let problems = site.report().problems.into_iter();
+        Vec::from_iter(problems.filter_map(|it| it.outdated.and(Some(it.kind))))
+    };
+    assert_eq!(ended(), [""; 0]);
+    drop(backlog);
+    assert_eq!(ended(), ["read-ahead full", "client delayed"]);
+}
+
+#[test]
+fn a_delay_under_a_tightened_default_rate_has_not_ended() {
+    let site = TestSite::new("--rate 3msg/s");
+    restrain(
+        &site,
+        Restraint::Delayed,
+        "--rate 3msg/s",
+        device("u", "", 1),
+    );
+    for (limits, expected) in [
+        ("--rate 2msg/s", ["recent", "rule changed"]),
+        ("--rate user:v=2msg/s", ["ended", "rule deleted"]),
+    ] {
+        site.node.reload(limits);
+        let entry = &site.report().attention[0];
+        assert_eq!(json!((entry.recency, entry.outdated)), json!(expected));
     }
 }

@@ -234,7 +234,7 @@ export const toneOf = item => item.recency === "ended" ? "quiet" : item.severity
 export const outdatedMark = row => row.outdated && [tag("em", {}, row.outdated), "; "];
 
 /** @param {Attention} item */
-export const attentionKey = item => [item.kind, ...item.kind === "problem" ? [item.summary, item.rule] : [item.name]];
+export const attentionKey = item => [item.kind, ...item.kind === "problem" ? [item.summary, item.detail.startsWith("--") && item.detail.split("; ")[0]] : [item.name]];
 
 /** @param {Attention} item */
 export const isRefusal = item => item.kind === "refused" || item.kind === "dry run";

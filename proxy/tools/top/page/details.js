@@ -125,7 +125,6 @@ function wayPart(report, group, way) {
   return detailPart(capitalized(way), factList({
     ...peakFacts(traffic),
     "Its address": traffic.largest_address,
-    "User's busiest address": way === "sent" && group.busiest_address && nameLink("address", group.busiest_address),
     "Now": `${byteRate(traffic.bytes_per_second)}, ${messageRate(traffic.messages_per_second)} msg/s`,
     "Last hour": !isCut(report, "hour") && sums("hour"),
     [isCut(report, "day") ? capitalized(period(report, "day")) : "Last day"]: sums("day"),

@@ -45,8 +45,12 @@ function stateCards(report) {
   const { way, span } = view;
   const rules = new Set(report.rules.map(row => row.rule).filter(rule => !isDefault(report, rule))).size + report.unlisted_rules;
   const limits = report[way].limit ? `${limitText(report[way].limit)} by default` : "no default";
-  const { messages, refused } = report[way][span];
-  const over = report.dry_run ? refused : report.denied[way][span].messages;
+  /** @param {"sent" | "received"} side */
+  const refused = side => report.dry_run ? report[side][span].refused : report.denied[side][span].messages;
+  const over = refused("sent") + refused("received");
+  const among = refused("received")
+    ? `${count(refused("sent"))} of ${count(report.sent[span].messages)} sent, ${count(refused("received"))} of ${count(report.received[span].messages)} received`
+    : `of ${counted(report.sent[span].messages, "message")} sent`;
   // Without a client, nothing shows that the broker still answers.
   const broker = report.connections ? "the broker answers" : "none is connected";
   const troubles = [
@@ -59,7 +63,7 @@ function stateCards(report) {
     figure("Clients", count(report.connections), troubles ? tag("strong", { class: "alarm" }, troubles) : broker),
     figure(`${capitalized(way)} now`, byteRate(report.now[way].bytes_per_second),
       `${messageRate(report.now[way].messages_per_second)} msg/s`),
-    figure(`${overHeading(report)} ${period(report, span)}`, count(over), `of ${counted(messages, "message")} ${way}`, over ? "alarm" : ""),
+    figure(`${overHeading(report)} ${period(report, span)}`, count(over), among, over ? "alarm" : ""),
   ];
 }
 
@@ -97,11 +101,15 @@ function attentionList(report, items) {
  */
 function attentionDetail(report, { size, limit, rule, count: messages, refusals, detail }) {
   if (!size || !limit || !rule) return detail;
-  const [only, ...others] = rowsAt(report.oversized, refusals);
-  const target = only?.address && !others.length && only.messages === messages ? ` to ${only.address}` : "";
+  const [latest, ...others] = rowsAt(report.oversized, refusals);
+  // The rule of the largest message does not explain what is refused now.
+  if (latest && (latest.rule !== rule || latest.limit !== limit)) {
+    const exceeded = isDefault(report, latest.rule) ? `the default of ${limitText(latest.limit)}` : latest.rule.replace(/^--limit /, "");
+    return `up to ${sizeBeside(size, limit)}; the latest exceeded ${exceeded}`;
+  }
+  const target = latest?.address && !others.length && latest.messages === messages ? ` to ${latest.address}` : "";
   const reason = isDefault(report, rule) ? `the default is ${limitText(limit)}` : `the rule is ${rule.replace(/^--limit /, "")}`;
-  const earlier = others.some(other => other.rule !== rule) ? "; earlier ones met other limits" : "";
-  return `${messages > 1 ? "up to " : ""}${sizeBeside(size, limit)}${target}; ${reason}${earlier}`;
+  return `${messages > 1 ? "up to " : ""}${sizeBeside(size, limit)}${target}; ${reason}`;
 }
 
 /**

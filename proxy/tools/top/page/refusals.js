@@ -87,21 +87,21 @@ const problemDetail = ({ text, hint, waiting_bytes: waiting }) =>
 
 /** @type {(report: Report, problem: Problem) => Content} */
 function problemClient(report, problem) {
-  const { client: name, clients = 0 } = problem;
-  if (clients > 1) return `${problem.clients_is_lower_bound ? "at least " : ""}${counted(clients, "client")}`;
+  const { client: name, who } = problem;
+  if (who) return who;
 
   const row = report.by_client.find(other => other.name === name);
   const isUser = name && report.by_user.some(user => user.user === name);
   const first = isUser ? nameLink("user", name) : row ? nameLink("client", row.name, row.vhosts[0]) : name ?? problem.claimed_name;
   const id = problem.client_id === name ? undefined : problem.client_id ?? problem.claimed_client;
-  return joined([first, id, problem.earlier_clients && quiet("(several clients)")].filter(Boolean), " ");
+  return joined([first, id, problem.earlier_clients && quiet("(several ids)")].filter(Boolean), " ");
 }
 
 /** @type {(report: Report, label: string, rows: Problem[], most?: number) => Content} */
 export const problemTable = (report, label, rows, most) => table({
   label,
   rows,
-  key: row => [row.kind, row.client, row.vhost, row.text, !row.client && !row.clients && row.peer],
+  key: row => [row.kind, row.client, row.vhost, row.text, !row.client && !row.peer_count && row.peer],
   columns: [
     {
       heading: "Problem",
@@ -114,7 +114,7 @@ export const problemTable = (report, label, rows, most) => table({
     { heading: "Count", meaning: "How often it happened.", value: row => row.count },
     {
       heading: "Detail",
-      meaning: "The error, the rule or the address. A problem has ended if it has not happened for over a minute.",
+      meaning: "The error, the rule or the address.",
       value: problemDetail,
       cell: row => [outdatedMark(row), problemDetail(row)],
       layout: "prose",

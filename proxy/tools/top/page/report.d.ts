@@ -81,7 +81,6 @@ export interface Group extends Findable, Record<Way, GroupWay> {
   is_lower_bound: Record<Span, boolean>;
   by_vhost?: Group[];
   may_withhold?: boolean;
-  busiest_address?: string;
   refusals?: number[];
   problems?: number[];
 }
@@ -151,8 +150,8 @@ export interface Problem {
   claimed_name?: string;
   claimed_client?: string;
   earlier_clients?: string[];
-  clients?: number;
-  clients_is_lower_bound?: boolean;
+  peer_count?: number;
+  who?: string;
   outdated?: Outdated;
   waiting_bytes?: number;
   count: number;

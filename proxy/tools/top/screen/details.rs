@@ -136,10 +136,6 @@ impl Details<'_> {
         }
 
         self.way("SENT", &group.sent);
-        if let Some(address) = &group.busiest_address {
-            let text = format!("{address} is the busiest address of its user");
-            self.sheet.field("Busiest", &text);
-        }
         if group.may_withhold {
             self.sheet.field("Unseen", "With MQTT 5.0 or AMQP 1.0, it is told its limit, so its library may hold back a larger message; see --no-advertise.");
         }

@@ -1,5 +1,7 @@
 //! One table on the screen. A narrow screen drops its minor columns, and then shortens long names in the middle.
 
+use std::net::IpAddr;
+
 use ratatui::buffer::Buffer;
 use ratatui::layout::Constraint::{Fill, Length};
 use ratatui::layout::{Layout, Rect};
@@ -11,7 +13,7 @@ use unicode_width::UnicodeWidthStr;
 
 use super::style_of;
 use crate::tools::shared::text::{Heading, printable};
-use crate::tools::top::columns::{DETAIL, MOST_FROM, OVER_IN_WORDS, PER_SECOND};
+use crate::tools::top::columns::{CLIENT, DETAIL, MOST_FROM, OVER_IN_WORDS, PER_SECOND};
 use crate::tools::top::tables::{Listing, Row};
 
 #[derive(Debug)]
@@ -183,6 +185,12 @@ impl<'a> Grid<'a> {
                 .into()
         } else if text.width() <= column.width {
             text.to_owned().into()
+        } else if let Some((names, last)) = text.rsplit_once(' ')
+            && column.heading == CLIENT
+            && last.parse::<IpAddr>().is_ok()
+        {
+            // The id before an IP address singles the device out, and a cut in the middle would remove its end.
+            self.cell(column, names)
         } else {
             // The names of a fleet often differ only at their end.
             let tail = if PROSE.contains(&column.heading) {

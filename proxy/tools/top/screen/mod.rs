@@ -33,8 +33,9 @@ use ratatui::widgets::Widget;
 
 use self::controls::Controls;
 use super::filter::Filter;
-use super::tables::{Output, TableScope, Tone};
+use super::tables::{TableScope, Tone};
 use crate::tools::report::FullReport;
+use crate::tools::shared::text::exact_limit;
 
 #[derive(Debug)]
 pub(super) struct Screen {
@@ -103,7 +104,7 @@ impl Screen {
             filter: Filter::new(&self.report, &query.filter),
             query,
             taken: self.taken,
-            output: Output::Screen,
+            limit: exact_limit,
         };
         match overlay {
             Some(overlay) => views::draw_overlay(&scope, *view, overlay, cursor, body, buffer),

@@ -200,13 +200,13 @@ fn the_first_n_in_a_view_sorts_by_messages() {
 }
 
 #[test]
-fn a_screen_counts_only_the_refusals_of_its_direction() {
+fn a_screen_counts_the_refusals_of_both_directions() {
     let mut site = TestSite::new("--max-message-size 1Ki\n--max-receive-size 2Ki");
     site.pass(["", "u", "c"], ToBroker, "t", &[4_096; 3]);
     site.pass(["", "u", "c"], ToClient, "t", &[4_096; 5]);
     let mut desk = Desk::new(site.report());
-    desk.expect("3", &["1Ki 400% 3 "]);
-    desk.expect("rx", &["2Ki 200% 5 "]);
+    desk.expect("3", &["1Ki 400% 8 "]);
+    desk.expect("rx", &["2Ki 200% 8 "]);
     expect(
         &everything(&site.report(), "").join("\n"),
         &["4Ki 1Ki 8 8 "],
@@ -223,18 +223,6 @@ fn the_timeline_keeps_the_time_of_day_beside_long_names() {
     let mut desk = Desk::new(report);
     desk.expect("8", &["AGO UTC", "00:00", "OVER MOST BYTES"]);
     desk.expect("n", &["AGO UTC", "OVER MOST MESSAGES"]);
-}
-
-#[test]
-fn the_details_of_a_flooder_name_the_busiest_address_of_its_user() {
-    let mut site = TestSite::new("");
-    site.send("sensor", "meter7", "power", 900);
-    for _ in 0..200 {
-        site.pass(["", "sensor", "meter7"], ToBroker, "debug", &[10; 10]);
-        site.pass(["", "other", "c"], ToBroker, "busier", &[10; 100]);
-    }
-    let parts = ["to power", "debug is the busiest address of its user"];
-    Desk::new(site.report()).expect("5/meter7\n\n", &parts);
 }
 
 #[test]

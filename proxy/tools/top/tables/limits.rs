@@ -30,7 +30,7 @@ pub(crate) fn rules<'a>(scope: &TableScope<'a>) -> Listing<'a> {
                 LIMIT,
                 rule.amount
                     .clone()
-                    .unwrap_or_else(|| scope.limit(rule.limit)),
+                    .unwrap_or_else(|| (scope.limit)(rule.limit)),
             ),
             (LARGEST, largest),
             (APPLIED, rule.applied.clone()),
@@ -98,7 +98,7 @@ pub(crate) fn largest<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             (ADDRESS, entry.address.clone()),
             (DIRECTION, entry.direction.clone()),
             (SIZE, bytes(entry.size)),
-            (LIMIT, scope.limit(entry.limit)),
+            (LIMIT, (scope.limit)(entry.limit)),
             (RULE, entry.rule.clone()),
             (AGO, age(entry.age_seconds)),
         ];

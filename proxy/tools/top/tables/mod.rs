@@ -21,8 +21,7 @@ use crate::tools::report::timeline::SlotReport;
 use crate::tools::report::{
     AddressReport, ClientName, FullReport, GroupReport, MessageReport, RuleReport,
 };
-use crate::tools::shared::draft::size_text;
-use crate::tools::shared::text::{Heading, age, bytes, count, exact_limit, notable_age, printable};
+use crate::tools::shared::text::{Heading, age, bytes, count, notable_age, printable};
 
 #[derive(Debug, Default)]
 pub(crate) struct Listing<'a> {
@@ -127,24 +126,11 @@ pub(crate) struct TableScope<'a> {
     pub(super) filter: Filter<'a>,
     /// When the report was made.
     pub(super) taken: SystemTime,
-    pub(super) output: Output,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Output {
-    Screen,
-    Once,
+    /// Writes a limit. `--once` has no decimal units.
+    pub(super) limit: fn(u64) -> String,
 }
 
 impl TableScope<'_> {
-    /// Writes a limit. `--once` has no decimal units.
-    fn limit(&self, limit: u64) -> String {
-        match self.output {
-            Output::Screen => exact_limit(limit),
-            Output::Once => size_text(limit),
-        }
-    }
-
     /// What to say if the filter leaves no row.
     pub(super) fn no_match(&self) -> Vec<String> {
         let first = format!("Nothing matches \"{}\".", printable(&self.query.filter));

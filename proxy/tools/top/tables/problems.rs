@@ -3,11 +3,10 @@
 use super::{Listing, Row, Subject, TableScope, Tone};
 use crate::services::traffic::{Outdated, ProblemReport};
 use crate::tools::report::OversizedReport;
-use crate::tools::report::attention::{Concern, Severity};
+use crate::tools::report::attention::Severity;
+use crate::tools::report::links::linked;
 use crate::tools::report::recency::Recency;
-use crate::tools::shared::text::{
-    age, bytes, client_count, count, with_backlog, with_hint, with_mark,
-};
+use crate::tools::shared::text::{age, bytes, count, with_backlog, with_hint, with_mark};
 use crate::tools::top::columns::*;
 use crate::tools::top::query::Span;
 
@@ -35,9 +34,9 @@ pub(crate) fn attention<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             Severity::Warning => Tone::Warning,
         };
         // Several rules can have the same kind of problem.
-        let stable_key = match entry.kind {
-            Concern::Problem => (&entry.summary, entry.rule.as_ref()),
-            _ => (&entry.name, None),
+        let stable_key = match linked(&scope.full.problems, &entry.problems).next() {
+            Some(problem) => (&entry.summary, problem.rule.as_ref()),
+            None => (&entry.name, None),
         };
         Row::new(
             (entry.kind, stable_key),
@@ -102,7 +101,7 @@ pub(crate) fn problems<'a>(scope: &TableScope<'a>) -> Listing<'a> {
         // The IP address is that of the latest client, so it only identifies a problem without other names.
         let peer = problem
             .peer
-            .filter(|_| problem.client.is_none() && problem.clients.is_none());
+            .filter(|_| problem.client.is_none() && problem.peer_count.is_none());
         let key = (
             &problem.kind,
             &problem.client,
@@ -132,8 +131,7 @@ pub(crate) fn problems<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             (VHOST, 6),
             (COUNT, 2),
             (AGO, 2),
-            // A long client id keeps its room.
-            (DETAIL, 5),
+            (DETAIL, 4),
         ],
         sorted_by: None,
         total: None,
@@ -141,10 +139,10 @@ pub(crate) fn problems<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     }
 }
 
-/// The user, the client id and the IP address of a problem, or else the number of its clients.
+/// The user, the client id and the IP address of a problem, or else their numbers.
 pub(crate) fn client_names(problem: &ProblemReport) -> String {
-    if let Some(clients) = client_count([problem]) {
-        return clients;
+    if let Some(who) = &problem.who {
+        return who.clone();
     }
 
     // The text of a refused login has its claimed name already.
@@ -152,7 +150,7 @@ pub(crate) fn client_names(problem: &ProblemReport) -> String {
     let user = problem.client.as_ref().or(claimed).cloned();
     let id = problem.id().map(|id| match problem.earlier_clients[..] {
         [] => id.clone(),
-        _ => format!("{id}{SEVERAL}"),
+        _ => format!("{id} (several ids)"),
     });
     let peer = problem.peer.map(|peer| peer.to_string());
     Vec::from_iter([user, id, peer].into_iter().flatten()).join(" ")
@@ -181,7 +179,7 @@ pub(crate) fn oversized<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             (ADDRESS, message.address.clone()),
             (DIRECTION, message.direction.clone()),
             (SIZE, bytes(message.size)),
-            (LIMIT, scope.limit(message.limit)),
+            (LIMIT, (scope.limit)(message.limit)),
             (RULE, message.rule.clone()),
             (RESULT, result(entry)),
             (COUNT, count(message.messages)),

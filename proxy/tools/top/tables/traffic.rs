@@ -5,8 +5,7 @@ use std::cmp::Reverse;
 use gate::Direction;
 
 use super::{
-    Listing, Output, Row, Subject, TableScope, Tone, bound, byte_rate, dated, listed, message_rate,
-    share,
+    Listing, Row, Subject, TableScope, Tone, bound, byte_rate, dated, listed, message_rate, share,
 };
 use crate::settings::cli::counted;
 use crate::tools::report::{AddressReport, Count, GroupReport};
@@ -132,11 +131,8 @@ fn group<'a>(
     let [sent, received, own] =
         [&group.sent, &group.received, way].map(|way| span.of(&way.traffic.latest));
     let messages = sent.messages + received.messages;
-    // A screen shows the limit of one direction, but `--once` has the bytes of both.
-    let over_limit = match scope.output {
-        Output::Screen => own.refused,
-        Output::Once => sent.refused + received.refused,
-    };
+    // Refused deliveries must not look like 0 in a view of sent messages.
+    let over_limit = sent.refused + received.refused;
     let per_second = way.peak_messages_per_second.map(|peaks| *span.of(&peaks));
     let is_earlier = way
         .largest_is_earlier
@@ -178,7 +174,7 @@ fn group<'a>(
         (LOGINS, logins.unwrap_or("-".into())),
         (FROM, group.from.clone()),
         (LARGEST, marked(largest)),
-        (LIMIT, scope.limit(way.traffic.limit)),
+        (LIMIT, (scope.limit)(way.traffic.limit)),
         (SHARE, share(percent)),
         (RULE, way.traffic.rule.clone()),
         (OVER, marked(count(over_limit))),
@@ -259,7 +255,7 @@ pub(crate) fn addresses<'a>(scope: &TableScope<'a>, sort: Sort) -> Listing<'a> {
                 LARGEST,
                 marked(dated(entry.largest, entry.largest_age_seconds)),
             ),
-            (LIMIT, scope.limit(entry.limit)),
+            (LIMIT, (scope.limit)(entry.limit)),
             (SHARE, share(entry.limit_percent)),
             (RULE, entry.rule.clone()),
             (OVER, marked(count(entry.over_limit))),
