@@ -62,13 +62,18 @@ impl Facts {
         snapshot::write(&self.observe(policy), policy, self.services.traffic.id())
     }
 
+    /// Copies the tables of the running proxy. The report and the snapshot are both made from this copy.
     fn observe(&self, policy: &Arc<Policy>) -> Observed {
         let traffic = &self.services.traffic;
         let brokers = &self.services.brokers;
         let reloads = traffic.reloads();
+
+        // A broker names its own limit only to some clients, such as those with MQTT 5.0. That limit applies to the
+        // others too, so their size classes get it before the rules are compared with it.
         let classes = brokers.share_limits(traffic.size_classes());
         let job_copies = brokers.share_limits(traffic.job_copies());
         let problems = self.problems(&RuleUse::new(classes.iter().chain(&job_copies), policy));
+
         let (rules, unlisted_rules) = self.rules(policy);
         let oversized = traffic.latest_oversized().into_iter();
         let oversized = oversized.map(|entry| Oversized {
@@ -83,7 +88,8 @@ impl Facts {
             warnings: Vec::new(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             listen: self.listen.clone(),
-            // No slot may begin after the uptime, so that is read later.
+            // A slot may begin while the tables are copied. The uptime is read after the timeline, so that no slot
+            // seems to begin in the future.
             timeline: Some(traffic.timeline(self.services.metrics.sums())),
             live: Some(traffic.live_figures()),
             uptime: traffic.uptime(),

@@ -272,6 +272,8 @@ impl Reporter<'_> {
         let rules = usage.count() - 1;
         let default = *self.defaults.of(direction);
 
+        // Another default would apply only to clients without a rule of their own. A client with address rules has
+        // messages of both kinds, and a client without a row is unknown, so either makes the counts inexact.
         let mut affected = Vec::new();
         let mut exempt = Vec::new();
         let mut is_exact = self.observed.clients.len() < MOST_CLIENTS;
@@ -287,8 +289,10 @@ impl Reporter<'_> {
                 _ => is_exact = false,
             }
         }
+        // Without any rule, every message is under the default, whoever has sent it.
         let is_exact = is_exact || rules == 0;
 
+        // A message over the present default was reported with its rule, so from that size on the counts are known.
         let known_from = Some(default.size.0)
             .filter(|&size| size > 0)
             .unwrap_or(u64::MAX);
@@ -300,10 +304,13 @@ impl Reporter<'_> {
                 .iter()
                 .fold(span(all), |rest, client| rest - of(client));
             let has_reload = self.observed.since_reload.is_some_and(|age| age <= covered);
+            // If the counts are exact, the messages above a limit are the answer. After a reload they are also the
+            // best upper bound below the default, because the figures for the larger messages have begun anew.
             let messages = if is_exact || has_reload && limit < known_from {
                 rest.above(limit)
             } else {
-                // A reload forgets the messages over the default, but the listed clients still have theirs.
+                // A rule may allow some of these messages. Those up to the default all count, and the larger ones
+                // only if the default is known to apply. A reload forgets that, but the listed clients keep their sizes.
                 let known = known_from.max(limit);
                 let listed = affected.iter().map(|client| of(client).above(known)).sum();
                 rest.above(limit) - rest.above(known) + span(over_default).above(known).max(listed)

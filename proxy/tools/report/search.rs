@@ -39,6 +39,8 @@ struct Indexer<'a> {
 
 /// Gives all rows their terms. They must have their links.
 pub(super) fn index_rows(full: &mut FullReport) {
+    // A filter for a client also finds its user, its refusals and its rules, so the other tables need the names of
+    // the clients. The rows are taken out, because the indexer reads them while it changes the rest of the report.
     let mut by_client = std::mem::take(&mut full.by_client);
     let mut indexer = Indexer {
         lists: HashMap::new(),
@@ -68,6 +70,7 @@ pub(super) fn index_rows(full: &mut FullReport) {
             .map(|item| indexer.common_to(item, full)),
     );
 
+    // Many rows have the same terms. The report has each list of terms once, and a row has only its index.
     let mut lists = Vec::from_iter(indexer.lists);
     lists.sort_unstable_by_key(|(_, index)| *index);
     full.search.terms = lists.into_iter().map(|(terms, _)| terms).collect();
@@ -76,6 +79,7 @@ pub(super) fn index_rows(full: &mut FullReport) {
     }
     full.by_client = by_client;
 
+    // An entry of `attention` is found by the terms of the rows that it stands for, so it comes last.
     let mut attention = std::mem::take(&mut full.attention);
     for (item, common) in attention.iter_mut().zip(common) {
         item.found_by = of_attention(item, &common, full);

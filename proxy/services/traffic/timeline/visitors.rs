@@ -83,7 +83,8 @@ impl Visitors {
         }
     }
 
-    /// See [`Displaced::add`].
+    /// Keeps the traffic of a client that loses its row in the middle of a slot. It may have been the busiest client
+    /// of that slot, whose traffic would otherwise be unattributed. `in_slot` reads the row's figures for a period.
     pub(in crate::services::traffic) fn add_displaced(
         &self,
         party: &Party,
