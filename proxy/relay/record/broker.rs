@@ -71,8 +71,9 @@ impl BrokerEvidence {
         {
             let brokers = &services.brokers;
             let broker = brokers.accepted(&leg.broker, protocol);
-            if login.has_met_rabbitmq {
-                brokers.named_itself_rabbitmq(&broker);
+            // Each open of AMQP 1.0 names the product, which changes if the operator replaces the broker.
+            if login.has_met_rabbitmq || protocol == "amqp10" {
+                brokers.set_rabbitmq(&broker, login.has_met_rabbitmq);
             }
             if self.seems_local && login.outcome == LoginOutcome::Accepted && login.is_nameless {
                 brokers.accepted_anonymous(&broker, fields.peer.ip());

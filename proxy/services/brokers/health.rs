@@ -101,9 +101,9 @@ impl BrokerStates {
         name
     }
 
-    pub(crate) fn named_itself_rabbitmq(&self, broker: &str) {
+    pub(crate) fn set_rabbitmq(&self, broker: &str, is_rabbitmq: bool) {
         if let Some(state) = lock(&self.states).get_mut(broker) {
-            state.is_rabbitmq = true;
+            state.is_rabbitmq = is_rabbitmq;
         }
     }
 
