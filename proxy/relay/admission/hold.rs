@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use crate::relay::record::ConnectionRecord;
 use crate::services::quotas::{Leniency, NoPlace, OpenDebt};
 use crate::services::telemetry::{QuotaEvent, Restraint};
+use crate::settings::cli::Flags;
 
 /// A held login.
 #[derive(Debug)]
@@ -39,11 +40,11 @@ pub(super) enum HoldCause {
 }
 
 impl Hold {
-    pub(super) fn new(obstacle: Obstacle, timeout: Duration) -> Self {
+    pub(super) fn new(obstacle: Obstacle, flags: &Flags) -> Self {
         let now = Instant::now();
         Self {
             since: now,
-            timeout,
+            timeout: flags.connect_timeout,
             last_certain: now,
             obstacle,
             is_reported: false,
@@ -51,7 +52,7 @@ impl Hold {
     }
 
     /// Records a failed request. A client that only waits for other logins is not reported, because these may fail.
-    pub(super) fn keep(
+    pub(super) fn prolong(
         &mut self,
         obstacle: Obstacle,
         record: &ConnectionRecord,

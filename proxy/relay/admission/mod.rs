@@ -1,8 +1,8 @@
-//! The one machine that owns a login under `--deny`, `--connections` and `--rate`. Only it knows that a client is denied.
+//! The one machine that owns a login under `--deny`, `--connections` and `--rate`. Only it remembers a denial.
 //!
 //! A client asks twice, because its names mean little until the broker has accepted them. With its names it only claims
 //! its places. Once it is accepted it takes them, and gets a pacer for its rates. While a request fails, the client is
-//! *held*: the frame with its names stays in the buffer, and the broker does not see it.
+//! *held*: none of its further frames reaches the broker, and in the first request not even the one with its names.
 //!
 //! An AMQP client sends its password before its last names. If the broker refuses that password, a denied client waits
 //! for the refusal instead. Holding the password itself would make libraries take a denial for a wrong one, and give up.
@@ -62,7 +62,8 @@ pub(super) struct Admission {
 ///              |                            |
 ///              +--------> Rejected <--------+   after --connect-timeout
 ///
-/// Unnamed, Claimed or Admitted --a reload denies it--> Expelled
+/// Unnamed <--the broker refuses a denied login, or that denial is lifted--> Held
+/// Unnamed, Claimed or Admitted --new rules deny it--> Expelled
 /// ```
 #[derive(Debug, Default)]
 enum AdmissionState {
@@ -83,7 +84,7 @@ enum AdmissionState {
 #[derive(Debug)]
 struct KeptStep {
     step: Step,
-    /// The bytes that the gate injects with it.
+    /// The bytes that the gate injects in this step.
     inject: Vec<u8>,
 }
 
@@ -111,13 +112,13 @@ impl Admission {
         }
 
         // Of a client with an unknown protocol, only a denial can select anything.
-        let denial = parts.gate.denial().filter(|_| is_enforced(policy));
+        let denial = parts.gate.denial();
         if denial.is_none() && parts.gate.quota_names().is_none() {
             return;
         }
 
         let admission = admission.get_or_insert_default();
-        match (&admission.state, denial) {
+        match (&admission.state, denial.filter(|_| is_enforced(policy))) {
             (AdmissionState::Rejected(_) | AdmissionState::Expelled(_), _) => {}
             // A denied login has not counted for `--max-connections`. Its library tries again.
             (AdmissionState::Held(hold), None)
@@ -128,7 +129,7 @@ impl Admission {
             // A held client gets the new rules with its next request.
             (AdmissionState::Held(_), _) => {}
             (_, Some(rule)) => admission.expel(Obstacle::denial(rule), parts, record),
-            (_, None) => admission.keep_under(policy, parts, record),
+            (_, None) => admission.apply_leniently(policy, parts, record),
         }
     }
 
@@ -353,11 +354,11 @@ impl Admission {
             Err(obstacle) => {
                 parts.gate.handle_event(RelayEvent::ClientHeld);
                 if !matches!(self.state, AdmissionState::Held(_)) {
-                    let hold = Hold::new(obstacle.clone(), parts.shared.flags.connect_timeout);
+                    let hold = Hold::new(obstacle.clone(), &parts.shared.flags);
                     self.state = AdmissionState::Held(hold);
                 }
                 if let AdmissionState::Held(hold) = &mut self.state {
-                    hold.keep(obstacle, record, parts.gate);
+                    hold.prolong(obstacle, record, parts.gate);
                 }
                 Consequence::None
             }
@@ -365,7 +366,7 @@ impl Admission {
     }
 
     /// Gives a client that is not held its places and rates under new rules. It keeps its connection, even over a limit.
-    fn keep_under<S: Socket>(
+    fn apply_leniently<S: Socket>(
         &mut self,
         policy: &Policy,
         parts: &mut ConnectionParts<'_, S>,
@@ -423,7 +424,7 @@ impl Admission {
         Pacer::set_rates(pacer, grant.rates, policy.mode(), parts.shared);
     }
 
-    /// Ends the connection of a client whose hold has expired.
+    /// Ends the connection after its hold has expired.
     fn reject(&mut self, obstacle: Obstacle, gate: &mut dyn RelayGate) -> Consequence {
         let consequence = match self.kept.client.take() {
             // The client gets the broker's own refusal, and the connection ends as it would directly.

@@ -92,7 +92,7 @@ impl Request<'_> {
     /// Fails while the client, or a loop at its address, has much debt from earlier connections.
     fn check_debts(&self) -> Result<(), Obstacle> {
         // RabbitMQ will move an AMQP 1.0 client to its default vhost, where its debts have arisen. A hold after that
-        // answer would come too late: the client would have credit, and lose the messages that it sends for it.
+        // answer would come too late: the client would have credit, and would lose the messages that use it.
         let mut names = self.names();
         if names.later_vhost.is_some() && self.record.awaits_rabbitmq() {
             names.foresee_rabbitmq();

@@ -206,3 +206,12 @@ fn count(shared: &Relay, event: &str) -> u64 {
     let counts = shared.services.metrics.throttled_by_rule();
     counts.values().filter_map(|it| it.get(event)).sum()
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_dry_run_reports_a_denied_client_of_an_unknown_protocol() {
+    let shared = with_rules("--deny peer:127.0.0.1\n--dry-run");
+    let mut bench = Setting::default().join(Arc::clone(&shared));
+    bench.client.write_all(b"STOMP\n\n\0").await.unwrap();
+    expect(&mut bench.broker.recv().await.unwrap(), b"STOMP\n\n\0").await;
+    assert_eq!(count(&shared, "would-deny"), 1);
+}
