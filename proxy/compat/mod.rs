@@ -3,7 +3,7 @@
 //! `paths` has the released modules. The other files have the names and types that sizegate itself no longer uses, and
 //! convert them to its own. This folder may use all others, and only `lib.rs` uses it.
 //!
-//! Three folders have a file `compat.rs` of their own. `relay` and `transport` are released paths themselves, and the old
+//! Three other folders have a file `compat.rs` of their own. `relay` and `transport` are released paths themselves, and the old
 //! methods of `traffic` need its private fields.
 
 #![allow(missing_docs, reason = "each item names its successor")]

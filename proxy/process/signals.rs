@@ -64,7 +64,7 @@ fn hint(signal: &str, times: Option<DrainTimes>) -> String {
     )
 }
 
-/// Handles SIGHUP, which reloads the TLS files.
+/// Handles SIGHUP, which reloads the limits file and the TLS files, through `reload`.
 #[derive(Debug)]
 pub struct ReloadSignal(Signal);
 

@@ -1,6 +1,6 @@
 //! One client and its broker connection, from accept to close. It may use `sockets` and everything below that.
 //!
-//! The relay owns sockets, buffers, back-pressure, half close and timeouts. It knows nothing about frames, because the gate
+//! The relay owns sockets, buffers, back-pressure, half close and timeouts. It parses no frames: the gate
 //! decides what happens to the bytes. The broker is dialled for the first bytes that the gate forwards, so a client that is
 //! refused earlier never reaches the broker.
 //!

@@ -220,7 +220,7 @@ impl BrokerEnd {
 
         // The client has left with unread deliveries. Without sizegate, its host would reset the broker now, so sizegate
         // does the same. A delayed client is different: its backlog has only just been forwarded, and a reset would
-        // destroy what the broker has not read of it.
+        // destroy the part that the broker has not read.
         let is_like_one_socket = closing.is_ended_by_client() && !closing.is_client_behind;
         let may_lose = turn.has_published || look.gate.drop_facts().may_acknowledge;
         if may_lose && !is_like_one_socket {

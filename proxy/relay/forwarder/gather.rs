@@ -74,7 +74,7 @@ impl Gathering {
             Coming::Unknown | Coming::Rest(_) => None,
             Coming::Irrelevant => self.0.as_ref().and_then(|waits| waits.mark()),
         };
-        // Before Linux 4.18, lowering a mark wakes nobody, so the last bytes of an upload would stay unread.
+        // Before Linux 4.18, lowering a mark wakes no task, so the last bytes of an upload would stay unread.
         let wanted = wanted.filter(|_| socket.wakes_at_mark());
         if wanted.is_none() && self.until().is_none() {
             return;

@@ -44,6 +44,7 @@ pub(in crate::relay) struct AheadFindings {
 impl ReadAhead {
     /// The most that one connection can read ahead.
     pub(in crate::relay) fn max_len(budget: &Budget) -> usize {
+        // Loans of normal priority share three quarters of the budget, and one loan gets at most half of that.
         max_len(MIN_CAPACITY + budget.size() / 8 * 3)
     }
 

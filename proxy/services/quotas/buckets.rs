@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_waived_message_does_not_go_on_delaying_a_debtor() {
+    fn a_waived_message_stops_delaying_a_debtor() {
         let bucket = Bucket::new(&Quota {
             kind: gate::policy::QuotaKind::Bytes,
             selectors: Vec::new(),
