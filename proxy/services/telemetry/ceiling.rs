@@ -13,7 +13,7 @@ use tracing_subscriber::Layer;
 use tracing_subscriber::layer::Context;
 
 use super::debug;
-use super::metrics::DROPPED_LINES;
+use super::registry::DROPPED_LINES;
 
 /// The numbers of lines that may still be written; a negative number counts dropped lines.
 #[derive(Debug)]

@@ -10,8 +10,8 @@ use gate::policy::{Direction, Policy};
 use prometheus::IntCounterVec;
 use prometheus::core::Collector;
 
-use super::metrics::{OTHER, UNKNOWN};
 use super::quotas::Restraint;
+use super::registry::{OTHER, UNKNOWN};
 use crate::services::names::without_signatures;
 
 /// The pairs of vhost and group whose counters start at zero. Each name list ends with `other`.

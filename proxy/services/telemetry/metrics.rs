@@ -1,285 +1,101 @@
-//! Starts, updates and renders the series of the metrics.
-//!
-//! All label values come from the program or its configuration. Series start at zero, so that Prometheus sees
-//! the first event as an increase; only a large configuration leaves some out. For an allowed message,
-//! counting neither locks nor allocates.
+//! The names, help texts and labels of the metrics. Each is declared once, and `registry.rs` starts its series.
 
-use std::collections::hash_map::Entry;
-use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, LazyLock};
-use std::time::{SystemTime, UNIX_EPOCH};
-
-use gate::OwnMetric;
-use gate::internal::SharedSettings;
-use gate::policy::{Direction, Policy};
 use prometheus::core::Collector;
-use prometheus::{Error, IntCounter, Registry, TextEncoder};
+use prometheus::{Error, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry};
 
-use super::families::Families;
-use super::protocol::{OwnSeries, ProtocolMetrics};
-use super::rules::RuleMetrics;
-use super::sizes::SizeHistograms;
-use super::{labels, process};
-use crate::services::memory::Memory;
-use crate::services::traffic::Sums;
+/// Declares [`Families`]. The comment of each field is its help text.
+macro_rules! declare_metrics {
+    ($(#[doc = $help:literal] $field:ident: $kind:ident = $name:literal $($labels:expr)?;)+) => {
+        /// Each metric with all its series. A clone has the same series.
+        #[derive(Clone, Debug)]
+        pub(crate) struct Families { $(#[doc = $help] pub(crate) $field: $kind,)+ }
 
-/// All metrics of one sizegate.
-#[derive(Debug)]
-pub(crate) struct MetricRegistry {
-    registry: Registry,
-    /// The metrics of each protocol; [`UNKNOWN`] is the last one.
-    protocols: Vec<(&'static str, Arc<ProtocolMetrics>)>,
-    pub(crate) families: Families,
-    pub(crate) rules: RuleMetrics,
-    started: SystemTime,
-    forwarded: [IntCounter; 2],
-    lost: [IntCounter; 2],
-    pub(crate) certificates_reloaded: IntCounter,
-    pub(crate) certificates_not_reloaded: IntCounter,
-}
-
-impl MetricRegistry {
-    /// Metrics for these protocols, each with its name and its protocol-specific metrics, and for the rules in force.
-    ///
-    /// Fails if two different metrics have the same name, which would be a programming error.
-    pub(crate) fn new(
-        known: impl Iterator<Item = (&'static str, &'static [OwnMetric])>,
-        settings: Option<SharedSettings>,
-    ) -> Result<Self, Error> {
-        let registry = Registry::new();
-        let families = Families::new(&registry)?;
-        let mut sizes = SizeHistograms::new()?;
-
-        let unknown = (UNKNOWN, &[][..]);
-        let mut series = HashMap::new();
-        let protocols = known.chain([unknown]).map(|(name, own)| {
-            let own = own.iter().map(|metric| {
-                let shared = match series.entry((metric.name, metric.help)) {
-                    Entry::Occupied(known) => known.into_mut(),
-                    Entry::Vacant(new) => new.insert(OwnSeries::new(metric, &registry)?),
-                };
-                Ok(shared.clone())
-            });
-            let own = own.collect::<Result<_, Error>>()?;
-            let metrics = ProtocolMetrics::new(name, &families, &mut sizes, own);
-            Ok((name, Arc::new(metrics)))
-        });
-        let protocols = protocols.collect::<Result<_, Error>>()?;
-
-        registry.register(Box::new(sizes))?;
-        registry.register(Box::new(DROPPED_LINES.clone()))?;
-
-        for reason in UPSTREAM_REASONS {
-            families.upstream_errors.with_label_values(&[reason]);
-        }
-        for result in [SUCCESS, FAILURE] {
-            families.limits_reloads.with_label_values(result);
-        }
-        for event in ["delayed", "held"] {
-            families.throttled.with_label_values(&[event, OTHER]);
-        }
-
-        let version = env!("CARGO_PKG_VERSION");
-        families.build_info.with_label_values(&[version]).set(1);
-        families.upstream_up.set(1);
-        families.limits_usable.set(1);
-        families.certificates_usable.set(1);
-        families.state_usable.set(1);
-        families.held.set(0);
-
-        let reloads = &families.certificate_reloads;
-        Ok(Self {
-            registry,
-            protocols,
-            rules: RuleMetrics::new(families.clone(), settings),
-            started: SystemTime::now(),
-            forwarded: Direction::ALL
-                .map(|direction| families.forwarded.with_label_values(&[direction.as_str()])),
-            lost: Direction::ALL
-                .map(|direction| families.lost.with_label_values(&[direction.as_str()])),
-            certificates_reloaded: reloads.with_label_values(SUCCESS),
-            certificates_not_reloaded: reloads.with_label_values(FAILURE),
-            families,
-        })
-    }
-
-    /// Adds configured vhosts and groups as label values. If there are many, their counters are created when
-    /// they are needed, and only those of `other` start at zero.
-    pub(crate) fn add_labels(&self, vhosts: &[&str], groups: &[&str]) {
-        let [vhosts, groups] = [vhosts, groups].map(|names| {
-            let names = names.iter().copied().filter(|&name| name != OTHER);
-            Vec::from_iter(names.chain([OTHER]))
-        });
-        let pairs = labels::started_pairs(&vhosts, &groups);
-        for (_, protocol) in &self.protocols {
-            protocol.start_denied(&pairs);
-        }
-    }
-
-    /// Starts the counters for the vhosts, groups and quotas of a policy, and removes those for earlier ones.
-    pub(crate) fn replace_labels(&self, policy: &Policy) {
-        let (vhosts, groups) = (policy.vhost_labels(), policy.group_labels());
-        labels::keep_only(&self.families.denied, "vhost", &vhosts);
-        labels::keep_only(&self.families.denied, "group", &groups);
-        self.add_labels(&vhosts, &groups);
-        labels::follow_quotas(&self.families.throttled, policy);
-    }
-
-    /// The messages of all clients since the start, by direction.
-    pub(crate) fn sums(&self) -> [Sums; 2] {
-        let protocols = self.protocols.iter().map(|(_, protocol)| protocol.sums());
-        protocols.fold(Default::default(), |[sent, received], [more, further]| {
-            [sent + more, received + further]
-        })
-    }
-
-    /// The metrics of a protocol, for one lookup per connection.
-    ///
-    /// An unknown name returns the metrics of `unknown`.
-    pub(crate) fn protocol(&self, name: &str) -> Arc<ProtocolMetrics> {
-        let found = self.protocols.iter().find(|(known, _)| *known == name);
-        let (_, metrics) = found
-            .or(self.protocols.last())
-            .expect("the unknown protocol is always there");
-        Arc::clone(metrics)
-    }
-
-    /// Counts bytes that were forwarded.
-    #[inline]
-    pub(crate) fn forwarded(&self, direction: Direction, bytes: u64) {
-        let [to_broker, to_client] = &self.forwarded;
-        match direction {
-            Direction::ToBroker => to_broker.inc_by(bytes),
-            Direction::ToClient => to_client.inc_by(bytes),
-        }
-    }
-
-    /// Counts received bytes that were not forwarded, by direction.
-    pub(crate) fn lost(&self, bytes: [u64; 2]) {
-        for (counter, bytes) in self.lost.iter().zip(bytes) {
-            counter.inc_by(bytes);
-        }
-    }
-
-    /// Whether the last attempt to reach each broker succeeded.
-    pub(crate) fn is_upstream_up(&self) -> bool {
-        self.families.upstream_up.get() != 0
-    }
-
-    /// The number of open connections with a known protocol.
-    pub(crate) fn active_connections(&self) -> u64 {
-        let protocols = self.protocols.iter();
-        protocols.map(|(_, protocol)| protocol.active()).sum()
-    }
-
-    /// Counts a failed connection attempt, with one of [`UPSTREAM_REASONS`].
-    pub(crate) fn upstream_error(&self, reason: &'static str) {
-        let known = UPSTREAM_REASONS.contains(&reason);
-        let reason = if known { reason } else { OTHER };
-        let errors = &self.families.upstream_errors;
-        errors.with_label_values(&[reason]).inc();
-    }
-
-    /// Records when the certificates of a role expire.
-    pub(crate) fn certificate_expiry(&self, role: &'static str, not_after: SystemTime) {
-        let gauge = self.families.certificate_expiry.with_label_values(&[role]);
-        gauge.set(seconds(not_after));
-    }
-
-    /// Records from when a certificate of a role is close to its expiry.
-    pub(crate) fn certificate_expires_soon(&self, role: &'static str, from: SystemTime) {
-        let gauges = &self.families.certificate_expires_soon;
-        gauges.with_label_values(&[role]).set(seconds(from));
-    }
-
-    /// Records when the certificate of a role that most urgently needs renewal expires.
-    pub(crate) fn certificate_urgent_expiry(&self, role: &'static str, not_after: SystemTime) {
-        let gauges = &self.families.certificate_urgent_expiry;
-        gauges.with_label_values(&[role]).set(seconds(not_after));
-    }
-
-    /// Counts a successful reload of the limits file, and records its time.
-    pub(crate) fn limits_reloaded(&self) {
-        let reloads = &self.families.limits_reloads;
-        reloads.with_label_values(SUCCESS).inc();
-        self.limits_read();
-    }
-
-    /// Records that the limits in force were read now.
-    pub(crate) fn limits_read(&self) {
-        self.families.limits_usable.set(1);
-        self.families.limits_read.set(seconds(SystemTime::now()));
-    }
-
-    /// Counts a changed limits file that was unusable.
-    pub(crate) fn limits_not_reloaded(&self) {
-        self.families.limits_usable.set(0);
-        let reloads = &self.families.limits_reloads;
-        reloads.with_label_values(FAILURE).inc();
-    }
-
-    /// The counts of `sizegate_throttled_total`, by rule and event, except for zeros.
-    pub(crate) fn throttled_by_rule(&self) -> BTreeMap<String, BTreeMap<String, u64>> {
-        let mut rules = BTreeMap::<_, BTreeMap<_, _>>::new();
-        let throttled = self.families.throttled.collect();
-        for series in throttled.iter().flat_map(|it| it.get_metric()) {
-            let count = series.get_counter().get_value() as u64;
-            if let ([event, rule], 1..) = (series.get_label(), count) {
-                let events = rules.entry(rule.value().to_owned()).or_default();
-                events.insert(event.value().to_owned(), count);
+        impl Families {
+            pub(super) fn new(registry: &Registry) -> Result<Self, Error> {
+                Ok(Self { $($field: register(registry, declare_metrics!($kind, $name, $help.trim() $(, $labels)?)?)?,)+ })
             }
         }
-        rules
-    }
-
-    /// All metrics in Prometheus' text format 0.0.4.
-    pub(crate) fn render(&self, memory: &Memory) -> String {
-        let (families, budget) = (&self.families, memory.budget());
-        families.buffer_limit.set(clamped(budget.size()));
-        families.buffer_used.set(clamped(budget.used()));
-        let widened = memory.width_budget().used();
-        families.buffer_widened.set(clamped(widened));
-        let families = self.registry.gather();
-        // Only families without a name or series cause an error, and the registry returns none.
-        let mut text = TextEncoder::new()
-            .encode_to_string(&families)
-            .unwrap_or_default();
-        process::render(self.started, &mut text);
-        text
-    }
+    };
+    ($kind:ident, $name:expr, $help:expr) => { $kind::new($name, $help) };
+    ($kind:ident, $name:expr, $help:expr, $labels:expr) => { $kind::new(Opts::new($name, $help), &$labels) };
 }
 
-/// The protocol label while the protocol is unknown.
-pub(crate) const UNKNOWN: &str = "unknown";
-/// The label value for names that are not configured.
-pub(crate) const OTHER: &str = "other";
-
-fn seconds(time: SystemTime) -> i64 {
-    let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
-    clamped(since.as_secs())
+declare_metrics! {
+    /// Messages by verdict.
+    messages: IntCounterVec = "sizegate_messages_total" ["protocol", "direction", "verdict"];
+    /// Messages over their limit that were refused.
+    denied: IntCounterVec = "sizegate_messages_denied_total" ["protocol", "direction", "action", "vhost", "group"];
+    /// The limit of each size rule; 0 is no limit.
+    rule_limit: IntGaugeVec = "sizegate_rule_limit_bytes" ["rule", "direction"];
+    /// The largest message that each rule has allowed in about the last hour.
+    rule_largest: IntGaugeVec = "sizegate_rule_largest_bytes" ["rule", "direction"];
+    /// Messages over the limit of each rule.
+    rule_oversize: IntCounterVec = "sizegate_rule_oversize_total" ["rule", "direction", "verdict"];
+    /// Always 1. The digest is equal for sizegates with the same limits.
+    limits_info: IntGaugeVec = "sizegate_limits_info" ["digest", "dry_run"];
+    /// Connections by protocol.
+    connections: IntCounterVec = "sizegate_connections_total" ["protocol"];
+    /// Open connections with a known protocol.
+    active: IntGaugeVec = "sizegate_connections_active" ["protocol"];
+    /// Open connections whose messages the broker has stopped reading, with connection.blocked.
+    blocked: IntGauge = "sizegate_connections_blocked";
+    /// Closed connections, by the side that closed them and the reason.
+    closed: IntCounterVec = "sizegate_connections_closed_total" ["protocol", "side", "reason"];
+    /// Bytes forwarded from one side to the other.
+    forwarded: IntCounterVec = "sizegate_forwarded_bytes_total" ["direction"];
+    /// Bytes that were received and not forwarded, because their connection ended.
+    lost: IntCounterVec = "sizegate_lost_bytes_total" ["direction"];
+    /// MQTT logins that stopped waiting for their client's old connection, which may then have lost messages.
+    reconnect_timeouts: IntCounter = "sizegate_reconnect_wait_timeouts_total";
+    /// Near the container's memory limit: 1 if buffers stop growing, 2 if new clients are closed, 3 if stalled connections are closed. Else 0.
+    pressure: IntGauge = "sizegate_memory_pressure";
+    /// The clients that fit into the container's memory limit: the connected ones and further idle ones. 0 without a limit.
+    fitting_clients: IntGauge = "sizegate_memory_fitting_clients";
+    /// Stalled connections that were closed because memory was short.
+    evicted: IntCounter = "sizegate_memory_evictions_total";
+    /// Connections on which a side sent malformed data.
+    malformed: IntCounterVec = "sizegate_malformed_total" ["protocol", "side"];
+    /// 0 if the last attempt to reach any one broker failed, else 1.
+    upstream_up: IntGauge = "sizegate_upstream_up";
+    /// Failed connection attempts to the broker.
+    upstream_errors: IntCounterVec = "sizegate_upstream_connect_errors_total" ["reason"];
+    /// When the first certificate of a role expires, in seconds since 1970.
+    certificate_expiry: IntGaugeVec = "sizegate_certificate_expiry_timestamp_seconds" ["role"];
+    /// From when a certificate of a role is close to its expiry, in seconds since 1970.
+    certificate_expires_soon: IntGaugeVec = "sizegate_certificate_expires_soon_timestamp_seconds" ["role"];
+    /// When the certificate of a role that most urgently needs renewal expires, in seconds since 1970.
+    certificate_urgent_expiry: IntGaugeVec = "sizegate_certificate_urgent_expiry_timestamp_seconds" ["role"];
+    /// Reloads of changed TLS files.
+    certificate_reloads: IntCounterVec = "sizegate_certificate_reloads_total" ["result"];
+    /// Reloads of the changed limits file.
+    limits_reloads: IntCounterVec = "sizegate_limits_reloads_total" ["result"];
+    /// When the limits file in force was read, in seconds since 1970. 0 without such a file.
+    limits_read: IntGauge = "sizegate_limits_last_reload_timestamp_seconds";
+    /// The memory budget for larger buffers.
+    buffer_limit: IntGauge = "sizegate_buffer_memory_limit_bytes";
+    /// The part of the memory budget that connections have borrowed.
+    buffer_used: IntGauge = "sizegate_buffer_memory_used_bytes";
+    /// The memory that connections may fill because they have widened for their messages.
+    buffer_widened: IntGauge = "sizegate_buffer_memory_widened_bytes";
+    /// 0 while the limits file is unusable, else 1.
+    limits_usable: IntGauge = "sizegate_limits_last_reload_successful";
+    /// 0 while a TLS file is unusable, else 1.
+    certificates_usable: IntGauge = "sizegate_certificate_last_reload_successful";
+    /// 0 while the state of --state-dir cannot be loaded or saved, else 1.
+    state_usable: IntGauge = "sizegate_state_usable";
+    /// Deprecated: always 0.
+    held: IntGauge = "sizegate_held_bytes";
+    /// Messages that a rate delayed, and clients that were held or denied.
+    throttled: IntCounterVec = "sizegate_throttled_total" ["event", "rule"];
+    /// 1 while sizegate shuts down, else 0.
+    draining: IntGauge = "sizegate_draining";
+    /// Always 1, with the version as a label.
+    build_info: IntGaugeVec = "sizegate_build_info" ["version"];
 }
 
-/// A number as the value of a gauge.
-pub(super) fn clamped(number: impl TryInto<i64>) -> i64 {
-    number.try_into().unwrap_or(i64::MAX)
+pub(super) fn register<C: Collector + Clone + 'static>(
+    with: &Registry,
+    metric: C,
+) -> Result<C, Error> {
+    with.register(Box::new(metric.clone())).map(|()| metric)
 }
-
-/// The reasons for failed connections to the broker, as label values.
-pub const UPSTREAM_REASONS: [&str; 7] = [
-    "resolve",
-    "refused",
-    "unreachable",
-    "timeout",
-    "tls",
-    "loop",
-    OTHER,
-];
-
-// The labels for the result of a reload.
-const SUCCESS: &[&str] = &["success"];
-const FAILURE: &[&str] = &["failure"];
-/// Static, because the log starts before the metrics.
-pub(super) static DROPPED_LINES: LazyLock<IntCounter> = LazyLock::new(|| {
-    let help = "Log lines that exceeded the rate limit, or that standard error did not accept.";
-    IntCounter::new("sizegate_log_lines_dropped_total", help).expect("a valid name")
-});

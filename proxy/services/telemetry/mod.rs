@@ -1,12 +1,11 @@
 //! Log lines on standard error, and metrics for Prometheus.
 //!
-//! `families.rs` declares the metrics. `refusals.rs`, `incident.rs` and `report.rs` contain the log lines about
+//! `metrics.rs` declares the metrics. `refusals.rs`, `incident.rs` and `report.rs` contain the log lines about
 //! connections, and `debug.rs` the lines that follow one of them.
 
 mod blocked;
 mod ceiling;
 mod debug;
-mod families;
 mod incident;
 mod journal;
 mod labels;
@@ -19,6 +18,7 @@ mod protocol;
 mod queue;
 mod quotas;
 mod refusals;
+mod registry;
 mod report;
 mod rules;
 mod selector;
@@ -30,8 +30,6 @@ pub use self::log::{LogFormat, LogSettings, start};
 pub(crate) use debug::{MessageLine, Milestone};
 pub(crate) use incident::Incident;
 pub(crate) use log::{begin_log_second, finish_log};
-pub use metrics::UPSTREAM_REASONS;
-pub(crate) use metrics::{MetricRegistry, OTHER, UNKNOWN};
 pub(crate) use notices::{NamedAddresses, NoticeState, report_notice};
 pub(crate) use panics::contain_turn;
 pub use panics::{Panic, contain, current_panic};
@@ -40,6 +38,8 @@ pub(crate) use queue::STDERR;
 pub(crate) use quotas::{QuotaEvent, Restraint};
 pub(crate) use refusals::{DroppedMessages, RefusalEvent, RefusalRemarks};
 pub use refusals::{Flush, RefusalLog};
+pub use registry::UPSTREAM_REASONS;
+pub(crate) use registry::{MetricRegistry, OTHER, UNKNOWN};
 pub(crate) use report::closed_with_loss;
 pub use report::{ConnectionSummary, panicked};
 pub(crate) use selector::{selector_for, verified_selector_for};

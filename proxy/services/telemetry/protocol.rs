@@ -6,8 +6,8 @@ use gate::policy::{Action, Direction};
 use gate::{Ending, Meter, OwnChanges, OwnMetric, OwnMetricKind, Reason, Side, VerdictKind};
 use prometheus::{Error, IntCounter, IntCounterVec, IntGauge, Registry};
 
-use super::families::{Families, register};
 use super::labels::started_directions;
+use super::metrics::{Families, register};
 use super::sizes::SizeHistograms;
 use crate::services::traffic::{SizeHistogram, Sums};
 

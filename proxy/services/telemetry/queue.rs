@@ -17,7 +17,7 @@ use tracing::{Level, Metadata};
 use tracing_subscriber::fmt::MakeWriter;
 
 use super::journal;
-use super::metrics::DROPPED_LINES;
+use super::registry::DROPPED_LINES;
 use crate::services::lock::lock;
 
 /// Standard error that does not block once it is started.

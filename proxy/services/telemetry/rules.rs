@@ -13,8 +13,8 @@ use gate::policy::{Direction, Mode, Policy};
 use gate::{Refusal, VerdictKind};
 use tokio::time::Instant;
 
-use super::families::Families;
-use super::metrics::{OTHER, clamped};
+use super::metrics::Families;
+use super::registry::{OTHER, clamped};
 use crate::services::lock::lock;
 use crate::services::names::bounded;
 use crate::services::traffic::sizes::replay::{AssignedNote, Reassignment};

@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 use tracing::{field, info, warn};
 
 use super::MetricRegistry;
-use super::metrics::clamped;
+use super::registry::clamped;
 use crate::services::memory::{
     CgroupLimit, ChargedBuffers, ClientCost, Container, Gauge, Memory, Pressure, Room,
 };

@@ -274,7 +274,7 @@ pub(super) struct Problem {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) peers: Vec<IpAddr>,
     pub(super) text: String,
-    /// These two are missing up to 0.1.11, whose text has both.
+    /// Up to 0.1.11 these two are missing, and the text contains both.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) rule: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

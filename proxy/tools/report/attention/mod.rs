@@ -138,7 +138,7 @@ pub(super) fn attention(full: &FullReport) -> Vec<Attention> {
             .largest
             .as_ref()
             .and_then(|largest| percent(largest.size, largest.limit));
-        // A tight limit has harmed nobody yet, so it follows even what has ended.
+        // A tight limit has refused nothing yet, so it follows even the problems that have ended.
         let is_tight_limit = matches!(entry.kind, Concern::TooLow | Concern::Near);
         (
             is_tight_limit,

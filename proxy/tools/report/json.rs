@@ -1,0 +1,526 @@
+//! The keys of `top --json` and of the page's report. Each field is a key.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::net::IpAddr;
+
+use gate::Direction;
+use serde::{Deserialize, Serialize};
+
+use super::attention::Attention;
+use super::marks::{Closeness, Enforcement};
+use super::search::{FoundBy, Search};
+use super::timeline::{SlotReport, TrafficRate};
+use crate::services::traffic::{
+    ByDirection, Latest, Load, Outdated, ProblemReport, RuleSizes, Tally,
+};
+use crate::tools::shared::text::json_text;
+
+/// What an operator wants to know.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct LiveReport {
+    /// The version of sizegate.
+    pub version: String,
+    /// The addresses for clients.
+    pub listen: Vec<String>,
+    /// Seconds since the start.
+    pub uptime_seconds: u64,
+    /// The seconds that all sums cover: at least an hour or a day, once sizegate has run for so long.
+    pub covered_seconds: Latest<u64>,
+    /// Whether the last attempt to reach the broker succeeded.
+    pub broker_reachable: bool,
+    /// Whether limits are only observed.
+    pub dry_run: bool,
+    /// The number of connected clients.
+    pub connections: u64,
+    /// The messages that were refused in the last hour, the newest first.
+    pub refused: Vec<MessageReport>,
+    /// The clients that send and receive the most.
+    pub clients: Vec<ClientReport>,
+    /// The largest messages of the last day, the largest first.
+    pub largest: Vec<MessageReport>,
+    /// The messages that clients send.
+    pub sent: DirectionReport,
+    /// The messages that clients receive.
+    pub received: DirectionReport,
+}
+
+/// The least that each span covers, in seconds, once sizegate has run for so long.
+pub(crate) const SPAN_SECONDS: Latest<u64> = Latest {
+    hour: 3_600,
+    day: 86_400,
+};
+
+/// A client.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClientName {
+    /// Its names for people, or its address if it has none.
+    pub name: String,
+    /// The virtual host.
+    pub vhost: Option<String>,
+    /// The user name.
+    pub user: Option<String>,
+    /// The client id.
+    pub client: Option<String>,
+    /// The IP address of its latest connection.
+    pub peer: IpAddr,
+}
+
+/// A message, or several of the same user and address.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MessageReport {
+    /// The client.
+    #[serde(flatten)]
+    pub client: ClientName,
+    /// `send` or `receive`.
+    pub direction: String,
+    /// The address of the message.
+    pub address: String,
+    /// The size of the largest message, in bytes.
+    pub size: u64,
+    /// Its limit; 0 is no limit.
+    pub limit: u64,
+    /// The flag that set the limit.
+    pub rule: String,
+    /// The number of messages.
+    pub messages: u64,
+    /// Whether the last ten or more had the same size: the client may be sending one message again and again.
+    pub is_repeated: bool,
+    /// The time since the latest message.
+    pub age_seconds: u64,
+}
+
+impl MessageReport {
+    pub(crate) fn way(&self) -> Direction {
+        match self.direction == Direction::ToClient.as_str() {
+            true => Direction::ToClient,
+            false => Direction::ToBroker,
+        }
+    }
+}
+
+/// The messages of a client.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClientReport {
+    /// The client.
+    #[serde(flatten)]
+    pub client: ClientName,
+    /// The messages that it sends.
+    pub sent: ClientDirection,
+    /// The messages that it receives.
+    pub received: ClientDirection,
+}
+
+/// The messages of a client in one direction.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClientDirection {
+    /// Its limit for messages without an address; 0 is no limit.
+    pub limit: u64,
+    /// The flag that set the limit.
+    pub rule: String,
+    /// Its messages.
+    #[serde(flatten)]
+    pub latest: Latest<Count>,
+}
+
+/// Numbers of messages.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Count {
+    /// All messages.
+    pub messages: u64,
+    /// Their bytes.
+    pub bytes: u64,
+    /// Those over their limit.
+    pub refused: u64,
+}
+
+impl Count {
+    pub(crate) fn plus(self, more: Self) -> Self {
+        Self {
+            messages: self.messages.saturating_add(more.messages),
+            bytes: self.bytes.saturating_add(more.bytes),
+            refused: self.refused.saturating_add(more.refused),
+        }
+    }
+
+    pub(crate) fn of(tally: Tally) -> Self {
+        Self {
+            messages: tally.messages,
+            bytes: tally.bytes,
+            refused: tally.over_limit,
+        }
+    }
+}
+
+/// All messages in one direction.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DirectionReport {
+    /// The limit for most clients; 0 is no limit.
+    pub limit: u64,
+    /// The flag that sets it.
+    pub rule: String,
+    /// The messages.
+    #[serde(flatten)]
+    pub latest: Latest<Count>,
+    /// What other limits would do.
+    pub other_limits: Vec<OtherLimit>,
+}
+
+/// What happens with another value for `--max-message-size` or `--max-receive-size`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OtherLimit {
+    /// The limit in bytes.
+    pub limit: u64,
+    /// The messages with this size or less, but more than the next smaller limit.
+    pub sizes: Latest<u64>,
+    /// The messages that would be refused.
+    #[serde(flatten)]
+    pub refused: Latest<OtherRefusals>,
+}
+
+/// The messages that another limit would refuse. A message with a rule keeps its limit.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OtherRefusals {
+    /// Their number.
+    pub messages: u64,
+    /// The clients with the most refused messages.
+    pub clients: Vec<OtherRefusal>,
+}
+
+/// The messages of one client that another limit would refuse.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OtherRefusal {
+    /// The name of the client.
+    pub name: String,
+    /// The number of messages.
+    pub messages: u64,
+}
+
+/// A [`LiveReport`] with the facts that are not part of the library's interface.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct FullReport {
+    #[serde(flatten)]
+    pub(crate) report: LiveReport,
+    /// The remote clients that a loopback broker accepted as `guest`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) remote_guest: Option<RemoteGuestReport>,
+    pub(crate) problems: Vec<ProblemReport>,
+    /// Whether clients are told a limit, so that some of them withhold a larger message themselves.
+    #[serde(default)]
+    pub(crate) advertises_limits: bool,
+    /// The messages over their limit in the last hour, the newest first.
+    pub(crate) oversized: Vec<OversizedReport>,
+    /// At least this many further ones are missing there, because the list is full.
+    #[serde(default)]
+    pub(crate) unlisted_oversized: u64,
+    /// Whether any client has a user name, so that the others are marked.
+    #[serde(default)]
+    pub(crate) has_users: bool,
+    /// Whether the clients are in several vhosts, so that the rows name these.
+    #[serde(default)]
+    pub(crate) has_vhosts: bool,
+    /// The messages that were really refused. `refused` also counts those that a dry run has forwarded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) denied: Option<ByDirection<Latest<Load>>>,
+    /// Why the broker blocks publishers, while it does.
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub(crate) blocked_reason: Option<String>,
+    #[serde(skip_deserializing)]
+    pub(crate) search: Search,
+    /// The rates of all clients together.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) now: Option<ByDirection<TrafficRate>>,
+    /// When sizegate started, in seconds since 1970. None for snapshots, and up to 0.1.10.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) started_at: Option<u64>,
+    /// Whether the largest sizes include those of earlier starts.
+    #[serde(default)]
+    pub(crate) has_earlier_sizes: bool,
+    /// The oldest slot comes first, and the current one last.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) timeline: Option<Latest<Vec<SlotReport>>>,
+    #[serde(skip_deserializing)]
+    pub(crate) enforcement: Enforcement,
+    #[serde(skip_deserializing)]
+    pub(crate) attention: Vec<Attention>,
+    /// The tables that may lack a row.
+    #[serde(skip_deserializing)]
+    pub(crate) full_tables: Vec<&'static str>,
+    /// Why a filter may find nothing although its client exists.
+    #[serde(skip_deserializing)]
+    pub(crate) no_match_notes: Vec<String>,
+    pub(crate) by_user: Vec<GroupReport>,
+    pub(crate) by_address: Vec<AddressReport>,
+    pub(crate) by_client: Vec<GroupReport>,
+    /// The clients with counters. `by_client` lacks those of them without a noted message.
+    #[serde(default)]
+    pub(crate) counted_clients: usize,
+    pub(crate) rules: Vec<RuleReport>,
+    pub(crate) unlisted_rules: usize,
+    /// For sent and received messages, the other limit below which the refusals are an upper bound.
+    pub(crate) exact_from: [u64; 2],
+    /// The time since the last reload. Unless `exact_from` is 0, the refusals above it count only from then on.
+    #[serde(default)]
+    pub(crate) reload_age_seconds: Option<u64>,
+    /// A limits file; empty if the caller does not show it.
+    pub(crate) suggestion: String,
+    /// Those of its comments that the operator must see before the file is replaced.
+    #[serde(default)]
+    pub(crate) suggestion_warnings: Vec<String>,
+    /// The limits that it adds or raises, as comments.
+    #[serde(default)]
+    pub(crate) suggestion_summary: Vec<String>,
+    /// The snapshots that the facts come from, the oldest first; none for a running sizegate.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) sources: Vec<SourceReport>,
+}
+
+impl FullReport {
+    pub(crate) fn json(&self) -> String {
+        json_text(self)
+    }
+}
+
+/// One snapshot.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct SourceReport {
+    /// The host, with the first listener if several sizegates have that host.
+    pub(crate) node: String,
+    pub(crate) file: String,
+    /// When it was taken, as in RFC 3339.
+    pub(crate) taken: String,
+    pub(crate) age_seconds: u64,
+    pub(crate) watched_seconds: u64,
+    /// The digest of its limits.
+    pub(crate) digest: String,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct OversizedReport {
+    #[serde(flatten)]
+    pub(crate) message: MessageReport,
+    /// Whether the messages were forwarded.
+    pub(crate) dry_run: bool,
+    /// Whether they are from several clients of the user.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) several_clients: bool,
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub(crate) outdated: Option<Outdated>,
+    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) found_by: FoundBy,
+
+    /// The node that has seen them, if the facts are from snapshots.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) node: Option<String>,
+}
+
+/// The messages of a user or of a client.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct GroupReport {
+    pub(crate) name: String,
+    /// The IP address of a client, or the number of listed clients of a user.
+    pub(crate) from: String,
+    /// Whether it is a client without a user name.
+    #[serde(default)]
+    pub(crate) is_anonymous: bool,
+    /// Its vhosts, as far as they are known.
+    #[serde(default)]
+    pub(crate) vhosts: BTreeSet<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) user: Option<String>,
+    /// The client id.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) client: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) group: Option<String>,
+    /// As in the log. Several are joined with commas.
+    #[serde(default)]
+    pub(crate) protocol: String,
+    /// The open ones; none in a snapshot.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) connections: Option<u64>,
+    /// Those of the last hour; none in a snapshot.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) logins: Option<u64>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) logins_is_lower_bound: bool,
+    /// Whether its figures may lack messages, because a table was full.
+    #[serde(default)]
+    pub(crate) is_lower_bound: Latest<bool>,
+    /// Its figures in each vhost, if it has several.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) by_vhost: Vec<Self>,
+    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) found_by: FoundBy,
+
+    /// Whether it may be told its limit, so that its library may hold back a larger message.
+    /// A snapshot does not know the MQTT version, and only 5.0 advertises a limit.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) may_withhold: bool,
+    /// Indexes into `oversized`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) refusals: Vec<usize>,
+    /// Indexes into `problems`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) problems: Vec<usize>,
+    pub(crate) sent: GroupDirection,
+    pub(crate) received: GroupDirection,
+}
+
+impl GroupReport {
+    pub(crate) fn way(&self, direction: Direction) -> &GroupDirection {
+        match direction {
+            Direction::ToBroker => &self.sent,
+            Direction::ToClient => &self.received,
+        }
+    }
+}
+
+/// Its messages in one direction, with the limit of the largest one.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct GroupDirection {
+    pub(crate) largest: u64,
+    /// The time since a message of about that size was last seen.
+    #[serde(default)]
+    pub(crate) largest_age_seconds: Option<u64>,
+    /// Whether it was refused before each span, so that the row does not compare it with its limit.
+    #[serde(default)]
+    pub(crate) largest_is_earlier: Option<Latest<bool>>,
+    /// Whether that message was over the limit that was in force then.
+    #[serde(default)]
+    pub(crate) largest_was_over: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) largest_address: Option<String>,
+    /// That message as a share of its limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) limit_percent: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) standing: Option<Closeness>,
+    #[serde(flatten)]
+    pub(crate) now: Option<TrafficRate>,
+    /// See [`FullReport::denied`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) denied: Option<Latest<Load>>,
+    /// The messages in its busiest second; none from a sizegate that does not count them.
+    #[serde(default)]
+    pub(crate) peak_messages_per_second: Option<Latest<u64>>,
+    /// Only in a user's part for one vhost: its messages that each of the `other_limits` would refuse.
+    /// Zeros at the end are left out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) over_other_limits: Option<Latest<Vec<u64>>>,
+    #[serde(flatten)]
+    pub(crate) traffic: ClientDirection,
+}
+
+/// The messages that clients have sent to an address since the start.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct AddressReport {
+    /// Ends with `…` if it stands for several addresses.
+    pub(crate) address: String,
+    /// The sender of the largest message comes first.
+    pub(crate) users: Vec<String>,
+    #[serde(default)]
+    pub(crate) vhosts: BTreeSet<String>,
+    pub(crate) largest: u64,
+    /// The time since a message of about that size was last seen.
+    #[serde(default)]
+    pub(crate) largest_age_seconds: Option<u64>,
+    /// The limit of that message; 0 is no limit.
+    pub(crate) limit: u64,
+    #[serde(default)]
+    pub(crate) rule: String,
+    /// That message as a share of its limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) limit_percent: Option<u64>,
+    pub(crate) over_limit: u64,
+    /// Whether only its load has earned it a row, so that it lacks the sizes and refusals that a shared row has.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_lower_bound: bool,
+    /// Its messages and bytes in the last hour. None in a snapshot, and for a row of several addresses.
+    #[serde(flatten)]
+    pub(crate) load: Option<Load>,
+    /// Marks `load`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_estimate: bool,
+    /// Its figures in each vhost, if it has several.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) by_vhost: Vec<Self>,
+    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) found_by: FoundBy,
+
+    /// Indexes into `oversized`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) refusals: Vec<usize>,
+}
+
+/// What a rule or a default limit has done.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct RuleReport {
+    pub(crate) rule: String,
+    /// `size`, or the name of a quota.
+    pub(crate) kind: String,
+    pub(crate) direction: String,
+    pub(crate) limit: u64,
+    /// The limit of a quota with its unit, such as `20msg/s`.
+    pub(crate) amount: Option<String>,
+    pub(crate) has_applied: bool,
+    /// The largest message within its limit.
+    pub(crate) largest: u64,
+    /// The time since a message of about that size was last seen.
+    #[serde(default)]
+    pub(crate) largest_age_seconds: Option<u64>,
+    /// The largest message that it has forwarded in the last 35 days, also in a dry run.
+    #[serde(default)]
+    pub(crate) recent_largest: Option<u64>,
+    /// The source of these two fields.
+    #[serde(skip)]
+    pub(crate) sizes: RuleSizes,
+    #[serde(default)]
+    pub(crate) mark: Option<Mark>,
+    /// `has_applied` in words.
+    #[serde(default)]
+    pub(crate) applied: String,
+    /// Whether an earlier row would look the same.
+    #[serde(default)]
+    pub(crate) is_duplicate: bool,
+    #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) found_by: FoundBy,
+
+    pub(crate) refused: VolumeReport,
+    /// The messages over its limit in a dry run.
+    pub(crate) would_refuse: VolumeReport,
+    /// The events of a quota, as in `sizegate_throttled_total`.
+    pub(crate) throttled: BTreeMap<String, u64>,
+}
+
+/// How a rule compares with the recent messages that it has forwarded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Mark {
+    #[serde(rename = "near")]
+    Near,
+    #[serde(rename = "too low")]
+    TooLow,
+}
+
+impl fmt::Display for Mark {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct VolumeReport {
+    pub(crate) messages: u64,
+    pub(crate) bytes: u64,
+}
+
+/// The remote clients that a broker has accepted as `guest` because it saw a loopback address.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct RemoteGuestReport {
+    /// Their logins since the start.
+    pub(crate) logins: u64,
+    /// The address of the latest one.
+    pub(crate) peer: IpAddr,
+    /// The time since the latest one.
+    pub(crate) age_seconds: u64,
+}
