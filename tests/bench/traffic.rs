@@ -124,7 +124,7 @@ impl Traffic {
             Kind::Mqtt(_, 1) => each(&|id| mqtt::ack(PUBACK, id as u16)),
             Kind::Amqp10(false) => each(&|id| amqp10::settled(id as u32, ACCEPTED)),
             // One acknowledgement for all messages up to this one.
-            Kind::Amqp091 => answer.extend(amqp091::ack(1, messages.end, true)),
+            Kind::Amqp091 => answer.extend(amqp091::ack(messages.end, true)),
             _ => {}
         }
     }

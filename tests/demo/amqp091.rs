@@ -88,7 +88,7 @@ fn serve(mut stream: TcpStream) -> io::Result<()> {
                 missing = missing.saturating_sub(body.len() as u64);
                 if missing == 0 {
                     tag += 1;
-                    stream.write_all(&wire::ack(1, tag, false))?;
+                    stream.write_all(&wire::ack(tag, false))?;
                 }
             }
             _ => {}

@@ -329,7 +329,7 @@ fn job(protocol: &str, id: u32) -> Vec<u8> {
 fn done(protocol: &str, id: u32) -> Vec<u8> {
     match protocol {
         "amqp10" => amqp10::settled(id, amqp10::ACCEPTED),
-        _ => amqp091::ack(1, u64::from(id) + 1, false),
+        _ => amqp091::ack(u64::from(id) + 1, false),
     }
 }
 

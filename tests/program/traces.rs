@@ -79,7 +79,7 @@ fn each_worker_whose_channel_is_closed_within_one_segment_is_logged() {
         pass(&mut broker, &mut client, &job.concat(), "its job");
         [
             Message::on(channel, 101).published(),
-            ack(channel, 1, false),
+            ack_on(channel, 1, false),
         ]
         .concat()
     });

@@ -246,7 +246,7 @@ fn receive(protocol: Protocol, from: &mut Peer, body: &[u8]) {
             while !received.ends_with(body) {
                 received.extend(amqp091::Frame::read(from).payload);
             }
-            from.send(amqp091::ack(1, tag, false));
+            from.send(amqp091::ack(tag, false));
         }
     }
     assert!(received.ends_with(body), "{protocol:?}");

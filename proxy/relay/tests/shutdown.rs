@@ -101,7 +101,7 @@ async fn the_subscriber_of_an_exclusive_queue_gets_events_after_its_last_acknowl
     shared.services.lifecycle.begin_drain(10 * LINGER);
     assert!(timeout(LINGER, bench.client.read_u8()).await.is_err());
     for tag in 1..39 {
-        let (done, event) = (ack(1, tag, false), delivered(10, "c", tag + 1));
+        let (done, event) = (ack(tag, false), delivered(10, "c", tag + 1));
         log_in(&mut bench.client, async { &mut broker }, &done, &event).await;
     }
 }

@@ -114,7 +114,7 @@ impl Device {
                 while received < room.len() {
                     received += amqp091::Frame::read(&mut self.stream).payload.len();
                 }
-                self.write(&amqp091::ack(1, u64::from(self.count) + 1, false));
+                self.write(&amqp091::ack(u64::from(self.count) + 1, false));
             }
             Protocol::Amqp10 => {
                 while received < room.len() {

@@ -55,7 +55,7 @@ impl QuorumQueue {
     pub fn publish(&mut self, jobs: usize) {
         self.client
             .send(publish(&self.name, b"job", 8_192).repeat(jobs));
-        let last_confirms = [false, true].map(|multiple| ack(1, jobs as u64, multiple));
+        let last_confirms = [false, true].map(|multiple| ack(jobs as u64, multiple));
         while !last_confirms.contains(&self.client.read(last_confirms[0].len())) {}
     }
 

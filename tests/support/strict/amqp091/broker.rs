@@ -69,7 +69,7 @@ impl StrictBroker {
         }
         let frame = match outcome {
             Outcome::Nacked => nack(channel, tag, multiple),
-            _ => ack(channel, tag, multiple),
+            _ => ack_on(channel, tag, multiple),
         };
         self.wire.send(channel, frame);
         true

@@ -136,7 +136,7 @@ impl StrictClient {
         };
         let acked = |other: &u64| *other == tag || multiple && *other < tag;
         its.unacked.retain(|other| !acked(other));
-        self.wire.send(channel, ack(channel, tag, multiple));
+        self.wire.send(channel, ack_on(channel, tag, multiple));
     }
 
     /// Whether the channel of a publish has been open ever since.

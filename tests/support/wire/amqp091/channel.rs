@@ -51,7 +51,12 @@ pub fn tx(channel: u16, number: u16) -> Vec<u8> {
     method(channel, (90, number), &[])
 }
 
-pub fn ack(channel: u16, tag: u64, multiple: bool) -> Vec<u8> {
+/// basic.ack on channel 1.
+pub fn ack(tag: u64, multiple: bool) -> Vec<u8> {
+    ack_on(1, tag, multiple)
+}
+
+pub fn ack_on(channel: u16, tag: u64, multiple: bool) -> Vec<u8> {
     method(channel, (60, 80), &[&tag.to_be_bytes(), &[multiple.into()]])
 }
 

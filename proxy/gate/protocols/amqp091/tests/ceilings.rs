@@ -117,7 +117,7 @@ fn rejects_that_are_kept_count_towards_the_same_ceiling() {
 fn confirms_out_of_order_never_end_a_connection_and_never_get_a_wrong_number() {
     let mut gate = confirming(Terms::DEFAULT);
     gate.forwards(Client, published(10).repeat(2));
-    gate.forwards(Broker, ack(1, 2, false));
+    gate.forwards(Broker, ack_on(1, 2, false));
     gate.drops(Client, published(101));
     gate.sends(Client, nack(1, 3, false));
     // Each gap would take 16 bytes.
@@ -125,12 +125,12 @@ fn confirms_out_of_order_never_end_a_connection_and_never_get_a_wrong_number() {
     for after in (2..last).step_by(2_000) {
         gate.forwards(Client, published(10).repeat(2_000));
         let every_second = |offset| {
-            Vec::from_iter((1..=1_000).flat_map(|it| ack(1, after + 2 * it + offset, false)))
+            Vec::from_iter((1..=1_000).flat_map(|it| ack_on(1, after + 2 * it + offset, false)))
         };
         gate.converts(Broker, every_second(0), every_second(1));
     }
     // A split would have to name 1 or 2, and which of them is open has been forgotten.
-    gate.converts(Broker, ack(1, 3, true), ack(1, 4, true));
+    gate.converts(Broker, ack_on(1, 3, true), ack_on(1, 4, true));
 }
 
 #[test]

@@ -26,16 +26,19 @@ fn a_refused_channel_is_closed_towards_the_broker_and_then_towards_the_client() 
     gate.drops(Client, Message::on(1, 101).body_in(50));
     gate.sends_nothing();
     // The broker's frames before its close-ok may be confirms.
-    gate.forwards(Broker, [ack(1, 1, false), delivered(50, "c", 1)].concat());
+    gate.forwards(
+        Broker,
+        [ack_on(1, 1, false), delivered(50, "c", 1)].concat(),
+    );
     gate.converts(Broker, channel_close_ok(1), refused_for_client(101));
-    gate.drops(Broker, ack(1, 2, false));
+    gate.drops(Broker, ack_on(1, 2, false));
     gate.drops(Client, channel_close_ok(1));
     assert_eq!(gate.refused(), [(101, Action::Detach)]);
     // The number can be used again, for a channel without confirms.
     gate.forwards(Client, channel_open(1));
     gate.forwards(Broker, channel_open_ok(1));
     gate.forwards(Client, published(100));
-    gate.forwards(Broker, ack(1, 1, false));
+    gate.forwards(Broker, ack_on(1, 1, false));
 }
 
 #[test]
@@ -43,7 +46,7 @@ fn all_frames_of_the_client_on_a_refused_channel_are_dropped() {
     let frames = [
         published(5),
         published(500),
-        ack(1, 1, true),
+        ack_on(1, 1, true),
         method(1, (50, 10), &[b"queue.declare"]),
         frame(3, 1, &[0; 4_000]),
     ];

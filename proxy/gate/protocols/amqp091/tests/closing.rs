@@ -27,7 +27,7 @@ fn a_message_over_the_limit_closes_the_connection_at_its_content_header() {
     ] {
         let mut gate = confirming(Terms::DEFAULT.on_oversize(OnOversize::Close));
         gate.forwards(Client, published(100));
-        gate.forwards(Broker, ack(1, 1, false));
+        gate.forwards(Broker, ack_on(1, 1, false));
         gate.drops(from, method);
         gate.converts(from, message.header(), close(530, &text));
         gate.sends(from, close(530, &text));
@@ -96,7 +96,7 @@ fn a_shutdown_closes_the_connection_with_the_broker_and_sends_the_client_nothing
     gate.forwards(Broker, deliver_end);
     assert_eq!(gate.endings(), [None, None]);
     gate.drops(Client, b"HTTP");
-    gate.drops(Broker, [ack(1, 1, false), close_ok()].concat());
+    gate.drops(Broker, [ack_on(1, 1, false), close_ok()].concat());
     gate.has_ended(SHUT_DOWN);
     gate.sends_nothing();
 }
@@ -242,8 +242,8 @@ fn confirms_are_still_renumbered_after_a_half_close() {
     gate.drops(Broker, Message::on(1, 101).delivered("c", 1));
     gate.converts(
         Broker,
-        [ack(1, 1, false), close_ok()].concat(),
-        ack(1, 2, false),
+        [ack_on(1, 1, false), close_ok()].concat(),
+        ack_on(1, 2, false),
     );
     gate.has_ended(Ending::by(Client, Reason::Closed));
 }

@@ -13,13 +13,13 @@ fn confirms_have_the_numbers_of_the_client() {
     gate.drops(Client, published(102));
     gate.sends(Client, nack(1, 4, false));
     gate.forwards(Client, published(30));
-    gate.forwards(Broker, ack(1, 1, false));
+    gate.forwards(Broker, ack_on(1, 1, false));
     // All other bits of a frame are kept.
     let nack = |tag: u64| method(1, (60, 120), &[&tag.to_be_bytes(), &[0b110]]);
     gate.converts(Broker, nack(2), nack(3));
-    gate.converts(Broker, ack(1, 3, true), ack(1, 5, true));
+    gate.converts(Broker, ack_on(1, 3, true), ack_on(1, 5, true));
     // Tag 0 stands for all outstanding publishes.
-    gate.forwards(Broker, ack(1, 0, true));
+    gate.forwards(Broker, ack_on(1, 0, true));
     assert_eq!(
         gate.refused(),
         [(101, Action::Reject), (102, Action::Reject)]
@@ -35,10 +35,10 @@ fn no_cumulative_confirm_covers_a_nacked_publish() {
         gate.feed(Client, &published(size));
     }
     gate.sent_to(Client);
-    gate.forwards(Broker, ack(1, 3, false));
+    gate.forwards(Broker, ack_on(1, 3, false));
     // Each part names a publish that has no confirm yet.
-    let parts = [2, 5, 9].map(|tag| ack(1, tag, true));
-    gate.converts(Broker, ack(1, 6, true), parts.concat());
+    let parts = [2, 5, 9].map(|tag| ack_on(1, tag, true));
+    gate.converts(Broker, ack_on(1, 6, true), parts.concat());
 }
 
 #[test]
@@ -51,13 +51,13 @@ fn a_close_for_a_message_follows_the_confirms_of_earlier_ones() {
             let mut gate = confirming(Terms::DEFAULT.on_oversize(on_oversize));
             gate.forwards(Client, published(10).repeat(2));
             gate.drops(Client, published(101));
-            gate.forwards(Broker, ack(1, 2, false));
+            gate.forwards(Broker, ack_on(1, 2, false));
             gate.sends_nothing();
             gate
         };
         let mut gate = waiting();
-        gate.feed(Broker, &ack(1, 1, true));
-        assert!(gate.sent_to(Client).starts_with(&ack(1, 1, true)));
+        gate.feed(Broker, &ack_on(1, 1, true));
+        assert!(gate.sent_to(Client).starts_with(&ack_on(1, 1, true)));
         gate.sends(Broker, &to_broker);
 
         let mut gate = waiting();

@@ -73,7 +73,7 @@ fn a_side_may_not_send_the_contents_of_the_other_or_on_a_closed_channel() {
 fn nothing_may_interrupt_a_content() {
     let small = Message::on(1, 5);
     let others = [
-        ack(1, 1, false),
+        ack_on(1, 1, false),
         small.publish(),
         channel_close(1, 200, "", false),
     ];
@@ -122,7 +122,7 @@ fn the_receiver_judges_frames_that_matter_for_no_message() {
     for (from, input) in [
         (Client, frame(8, 1, b"")),
         (Broker, frame(8, 0, b"!")),
-        (Client, ack(0, 1, false)),
+        (Client, ack_on(0, 1, false)),
         (Client, method(1, (0xF000, 7), &[b"whatever"])),
         (Client, method(9, (50, 10), &[b"x"])),
         (Broker, method(0, (10, 60), &[b"\x03low"])),
@@ -151,7 +151,7 @@ fn a_gate_that_only_observes_forwards_everything() {
         b"\x09 and more".to_vec(),
         Message::on(1, 5).header(),
         broken,
-        [Message::on(1, 5).publish(), ack(1, 1, false)].concat(),
+        [Message::on(1, 5).publish(), ack_on(1, 1, false)].concat(),
     ];
     let without_limits = Terms::DEFAULT.limits([0, 0]);
     let dry_run = Terms::DEFAULT.mode(Mode::DryRun);

@@ -29,7 +29,7 @@ fn a_delivery_over_the_limit_is_rejected_after_its_last_byte() {
     gate.drops(Broker, last);
     gate.sends(Broker, reject(1, 2));
     gate.forwards(Broker, delivered(100, "c", 3));
-    gate.forwards(Client, ack(1, 3, true));
+    gate.forwards(Client, ack_on(1, 3, true));
     assert_eq!(gate.meter.messages, [[0, 0, 0], [2, 1, 0]]);
 }
 
@@ -100,7 +100,7 @@ fn a_cancelled_consumer_with_no_ack_is_forgotten_only_after_32_others_of_its_kin
 fn a_delivery_from_a_stream_is_acknowledged() {
     // content-type and headers; x-stream-offset is a signed 64-bit number.
     for (name, answer) in [
-        ("x-stream-offset", ack(1, 1, false)),
+        ("x-stream-offset", ack_on(1, 1, false)),
         ("y-stream-offset", reject(1, 1)),
     ] {
         let headers = [b"\x01aU\0\x07\x0F", name.as_bytes(), b"l\0\0\0\0\0\0\0\x05"].concat();

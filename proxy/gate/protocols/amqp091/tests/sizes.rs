@@ -60,7 +60,7 @@ fn frames_of_the_broker_pass_whatever_their_size() {
         gate.forwards(Broker, method(1, (50, 11), &[&vec![b'a'; properties]]));
         gate.drops(Broker, delivery(11));
         // The headers are too long to be read, so it may be a delivery from a stream.
-        gate.sends(Broker, ack(1, 1, false));
+        gate.sends(Broker, ack_on(1, 1, false));
     }
 }
 

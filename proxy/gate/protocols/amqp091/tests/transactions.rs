@@ -38,7 +38,7 @@ fn play(terms: Terms, steps: &str) -> TestGate {
                 gate.drops(Broker, frames);
                 gate.sends(Broker, reject(1, tag));
             }
-            "ack" => gate.forwards(Client, ack(1, job, true)),
+            "ack" => gate.forwards(Client, ack_on(1, job, true)),
             "publish" => gate.forwards(Client, published(100)),
             "cancel" => gate.forwards(Client, cancel(1, object, false)),
             "commit" => gate.forwards(Client, tx(1, 20)),

@@ -15,7 +15,7 @@ fn a_worker_without_confirms_cannot_acknowledge_its_job_after_a_refused_result()
         let mut gate = opened(Terms::DEFAULT.limits([100, 0]));
         gate.forwards(Client, request);
         gate.forwards(Broker, answer);
-        let work = [cancel(1, "c", true), published(101), ack(1, 1, false)].concat();
+        let work = [cancel(1, "c", true), published(101), ack_on(1, 1, false)].concat();
         gate.converts(
             Client,
             work,
@@ -59,17 +59,23 @@ fn action_after(terms: Terms, frames: &[Vec<u8>]) -> Action {
 fn a_channel_is_closed_only_while_a_job_is_open() {
     let recover = method(1, (60, 110), &[&[1]]);
     for (frames, action) in [
-        (vec![ack(1, 3, true)], Action::Reject),
+        (vec![ack_on(1, 3, true)], Action::Reject),
         (vec![nack(1, 0, true)], Action::Reject),
         (vec![recover], Action::Reject),
-        (vec![ack(1, 3, false), ack(1, 2, true)], Action::Reject),
         (
-            vec![nack(1, 2, false), reject(1, 3), ack(1, 1, false)],
+            vec![ack_on(1, 3, false), ack_on(1, 2, true)],
             Action::Reject,
         ),
-        (vec![ack(1, 2, true)], Action::Detach),
-        (vec![ack(1, 1, false), ack(1, 3, false)], Action::Detach),
-        (vec![ack(2, 3, true)], Action::Detach),
+        (
+            vec![nack(1, 2, false), reject(1, 3), ack_on(1, 1, false)],
+            Action::Reject,
+        ),
+        (vec![ack_on(1, 2, true)], Action::Detach),
+        (
+            vec![ack_on(1, 1, false), ack_on(1, 3, false)],
+            Action::Detach,
+        ),
+        (vec![ack_on(2, 3, true)], Action::Detach),
     ] {
         assert_eq!(action_after(Terms::DEFAULT, &frames), action, "{frames:?}");
     }
@@ -158,7 +164,7 @@ fn the_only_job_under_a_prefetch_of_1_stays_if_it_is_acknowledged_before_the_nac
             worker("c"),
         ],
     ] {
-        for acknowledgement in [ack(1, 1, false), ack(1, 0, true)] {
+        for acknowledgement in [ack_on(1, 1, false), ack_on(1, 0, true)] {
             let mut gate = after_a_refused_result(Terms::DEFAULT, "any", &requests, 1);
             gate.sends_nothing();
             // At the refusal, nobody knows yet whether the worker will wait for the nack, and acknowledge then.
@@ -193,9 +199,9 @@ fn notices_wait_for_the_relay_up_to_a_ceiling() {
         );
         // Refusals in a row would look like a loop.
         gate.forwards(Client, Message::on(channel, 10).published());
-        gate.forwards(Broker, ack(channel, 1, false));
+        gate.forwards(Broker, ack_on(channel, 1, false));
         let result = Message::on(channel, 101).published();
-        gate.feed(Client, &[result, ack(channel, 1, false)].concat());
+        gate.feed(Client, &[result, ack_on(channel, 1, false)].concat());
         for side in [Broker, Client] {
             gate.feed(side, &channel_close_ok(channel));
             gate.sent_to(side.other());
@@ -227,7 +233,7 @@ fn a_channel_that_may_have_several_jobs_is_nacked_at_once_and_stays_open() {
             let mut gate = after_a_refused_result(Terms::DEFAULT, product, &requests, jobs);
             gate.sends(Client, nack(1, 1, false));
             assert_eq!(warnings(&gate), (None, true));
-            gate.forwards(Client, ack(1, jobs, true));
+            gate.forwards(Client, ack_on(1, jobs, true));
         }
     }
 }
@@ -249,7 +255,7 @@ fn a_second_job_behind_a_held_nack_keeps_the_channel_open() {
     let mut gate = after_a_refused_result(Terms::DEFAULT, "any", &one_at_a_time(), 1);
     gate.forwards(Client, worker("d"));
     gate.forwards(Broker, delivered(10, "d", 2));
-    gate.forwards(Client, ack(1, 1, false));
+    gate.forwards(Client, ack_on(1, 1, false));
 }
 
 #[test]
@@ -260,7 +266,7 @@ fn a_worker_that_waits_for_its_nack_keeps_its_channel_and_waits_only_once() {
     gate.sends(Client, nack(1, 1, false));
     gate.drops(Client, published(102));
     gate.sends(Client, nack(1, 2, false));
-    gate.forwards(Client, ack(1, 0, true));
+    gate.forwards(Client, ack_on(1, 0, true));
 }
 
 #[test]
@@ -282,14 +288,14 @@ fn confirms_pass_a_held_nack_one_by_one_up_to_a_ceiling() {
     gate.forwards(Client, published(10).repeat(2));
     gate.converts(
         Broker,
-        ack(1, 2, true),
-        [ack(1, 2, false), ack(1, 3, false)].concat(),
+        ack_on(1, 2, true),
+        [ack_on(1, 2, false), ack_on(1, 3, false)].concat(),
     );
     gate.forwards(Client, published(10).repeat(1_023));
     gate.converts(
         Broker,
-        ack(1, 1_025, true),
-        [nack(1, 1, false), ack(1, 1_026, true)].concat(),
+        ack_on(1, 1_025, true),
+        [nack(1, 1, false), ack_on(1, 1_026, true)].concat(),
     );
 }
 
@@ -299,9 +305,9 @@ fn a_job_is_open_for_a_shutdown_until_its_acknowledgement_counts() {
     for (no_ack, frames, is_open) in [
         (true, vec![], false),
         (false, vec![], true),
-        (false, vec![ack(1, 1, false)], false),
-        (false, vec![select.clone(), ack(1, 1, false)], true),
-        (false, vec![select, ack(1, 1, false), commit], false),
+        (false, vec![ack_on(1, 1, false)], false),
+        (false, vec![select.clone(), ack_on(1, 1, false)], true),
+        (false, vec![select, ack_on(1, 1, false), commit], false),
     ] {
         let mut gate = opened(Terms::DEFAULT.limits([0, 0]));
         gate.forwards(Client, consume(1, "c", no_ack, true));
@@ -332,7 +338,7 @@ fn only_further_jobs_are_skipped_before_a_shutdown_and_none_is_acknowledged() {
         gate.converts(Broker, [jobs, others.clone()].concat(), others);
         gate.converts(
             Client,
-            [ack(1, 0, true), published(10)].concat(),
+            [ack_on(1, 0, true), published(10)].concat(),
             published(10),
         );
         assert!(!gate.gate.consumer_status().has_open_jobs && gate.refused().is_empty());

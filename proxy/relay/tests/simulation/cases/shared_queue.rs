@@ -27,7 +27,7 @@ async fn short_jobs_of_a_temporary_queue_continue_until_the_timeout() {
         for pause in [1, 2, 5, 12].map(|ticks| ticks * TICK) {
             let shared = Setting::default().shared();
             let mut line = consumer(&shared, bits).await;
-            line.play(&[(From::Client, ack(1, 1, false))]).await;
+            line.play(&[(From::Client, ack(1, false))]).await;
 
             // Its turn comes at once, and finds it between two jobs.
             shared.services.lifecycle.begin_drain(drain);
@@ -40,7 +40,7 @@ async fn short_jobs_of_a_temporary_queue_continue_until_the_timeout() {
                 if !line.client.has_heard(&deliver(tag)) {
                     break;
                 }
-                line.client.send(&ack(1, tag, false));
+                line.client.send(&ack(tag, false));
             }
             assert!(began.elapsed() >= drain, "{pause:?}: {:?}", began.elapsed());
         }
@@ -60,9 +60,9 @@ async fn a_consumer_with_pauses_between_its_jobs_ends_soon_and_between_two_jobs(
         let mut tag = 1;
         while line.client.has_heard(&deliver(tag)) {
             line.run(job).await;
-            line.play(&[(From::Client, ack(1, tag, false))]).await;
+            line.play(&[(From::Client, ack(tag, false))]).await;
             assert!(
-                line.broker.has_heard(&ack(1, tag, false)),
+                line.broker.has_heard(&ack(tag, false)),
                 "{job:?}: job {tag} is cut"
             );
             line.run(pause).await;
@@ -95,7 +95,7 @@ async fn only_a_worker_that_sends_results_gets_no_job_after_its_turn_also_if_the
         .await;
         for tag in 1..last_job {
             line.play(&[
-                (From::Client, ack(1, tag, false)),
+                (From::Client, ack(tag, false)),
                 (From::Broker, deliver(tag + 1)),
             ])
             .await;
@@ -103,7 +103,7 @@ async fn only_a_worker_that_sends_results_gets_no_job_after_its_turn_also_if_the
 
         shared.services.lifecycle.begin_drain(DRAIN);
         line.run(3 * TICK).await;
-        let (done, next) = (ack(1, last_job, false), deliver(last_job + 1));
+        let (done, next) = (ack(last_job, false), deliver(last_job + 1));
         line.play(&[(From::Client, done.clone()), (From::Broker, next.clone())])
             .await;
         assert!(line.broker.has_heard(&done));
@@ -121,10 +121,10 @@ async fn time_at_work(job: Duration) -> Duration {
     let mut tag = 1;
     while line.client.has_heard(&deliver(tag)) {
         line.run(job).await;
-        line.client.send(&ack(1, tag, false));
+        line.client.send(&ack(tag, false));
         line.run(3 * TICK).await;
         assert!(
-            line.broker.has_heard(&ack(1, tag, false)),
+            line.broker.has_heard(&ack(tag, false)),
             "{job:?}: job {tag} runs twice"
         );
 

@@ -280,7 +280,7 @@ async fn a_subscriber_that_only_acknowledges_is_not_reset() {
         for number in 1..80 {
             play.line.client.send(&match case.protocol {
                 "mqtt" => mqtt::ack(mqtt::PUBACK, number),
-                "amqp091" => amqp091::ack(1, number.into(), false),
+                "amqp091" => amqp091::ack(number.into(), false),
                 _ => amqp10::settled(number.into(), amqp10::ACCEPTED),
             });
             play.line.run(PAUSE).await;
