@@ -18,7 +18,7 @@ use crate::lifetime::{CertificateRole, Lifetime};
 use crate::pem_file::FileState;
 use crate::provider::{provider, versions};
 use crate::purpose::Purpose;
-use crate::reload::{ConfigSource, CurrentConfig, LastChange, Reload, ReloadableConfig};
+use crate::reload::{ConfigSource, LastChange, Reload, ReloadableConfig};
 use crate::revocation::RevocationLists;
 use crate::trust::{CaCertificates, TrustedCas};
 use crate::verifier::BrokerVerifier;
@@ -58,6 +58,7 @@ struct LoadedBroker {
     cas: Arc<CaFile>,
     /// When the CA file last changed.
     cas_loaded: SystemTime,
+    lifetimes: Vec<Lifetime>,
     issuer_lifetimes: Vec<Lifetime>,
 }
 
@@ -84,7 +85,7 @@ impl BrokerTls {
     /// Whether there is such a CA.
     #[doc(hidden)]
     pub fn has_issuer(&self) -> bool {
-        self.0.current_config().config.issuer.is_some()
+        self.0.current_config().issuer.is_some()
     }
 
     /// The configuration for the connection of a client with this verified certificate.
@@ -93,7 +94,7 @@ impl BrokerTls {
         &self,
         verified: Option<&CertificateDer<'_>>,
     ) -> Result<Arc<ClientConfig>, rustls::Error> {
-        let loaded = &self.0.current_config().config;
+        let loaded = self.0.current_config();
         let (Some(issuer), Some(verified)) = (&loaded.issuer, verified) else {
             return Ok(Arc::clone(&loaded.tls));
         };
@@ -109,39 +110,12 @@ impl BrokerTls {
     /// The reason for a warning about the files in use.
     #[doc(hidden)]
     pub fn caveat(&self) -> Option<Caveat> {
-        self.0.current_config().config.caveat
-    }
-
-    pub(crate) fn presents_version_1(&self) -> bool {
-        self.0.current_config().config.presents_version_1
-    }
-
-    pub(crate) fn lifetimes_at(&self, now: SystemTime) -> Vec<Lifetime> {
-        let current = self.0.current_config();
-        let loaded = &current.config;
-        let mut lifetimes = loaded
-            .cas
-            .narrowed(&current.lifetimes, loaded.cas_loaded, now);
-        lifetimes.extend_from_slice(&loaded.issuer_lifetimes);
-        lifetimes
-    }
-
-    /// A sentence for each CA that is not trusted to sign.
-    pub(crate) fn distrusted(&self) -> Vec<String> {
-        self.0
-            .current_config()
-            .config
-            .cas
-            .distrusted(UnixTime::now())
-    }
-
-    pub(crate) fn fault(&self) -> Option<TlsFileError> {
-        self.0.fault()
+        self.0.current_config().caveat
     }
 
     /// The configuration for a new connection.
     pub fn current(&self) -> Arc<ClientConfig> {
-        Arc::clone(&self.0.current_config().config.tls)
+        Arc::clone(&self.0.current_config().tls)
     }
 
     /// Reloads the files if they have changed. Call this where waiting for the disk is acceptable.
@@ -153,6 +127,32 @@ impl BrokerTls {
     pub fn lifetimes(&self) -> Vec<Lifetime> {
         self.0.current_config().lifetimes.clone()
     }
+}
+
+/// Whether the client certificate for the broker has X.509 version 1.
+pub fn presents_version_1_to_broker(tls: &BrokerTls) -> bool {
+    tls.0.current_config().presents_version_1
+}
+
+/// A sentence for each CA that is not trusted to sign.
+pub fn distrusted_broker_cas(tls: &BrokerTls) -> Vec<String> {
+    tls.0.current_config().cas.distrusted(UnixTime::now())
+}
+
+/// The dates of the files for the broker. A CA file has those of the valid CA that expires next, and of one that has
+/// expired since the file changed.
+pub fn broker_lifetimes(tls: &BrokerTls, now: SystemTime) -> Vec<Lifetime> {
+    let loaded = tls.0.current_config();
+    let mut lifetimes = loaded
+        .cas
+        .narrowed(&loaded.lifetimes, loaded.cas_loaded, now);
+    lifetimes.extend_from_slice(&loaded.issuer_lifetimes);
+    lifetimes
+}
+
+/// Why the files for the broker, as they are on the disk, cannot be loaded.
+pub fn broker_fault(tls: &BrokerTls) -> Option<TlsFileError> {
+    tls.0.fault()
 }
 
 impl ConfigSource for BrokerSource {
@@ -176,8 +176,8 @@ impl ConfigSource for BrokerSource {
     fn make(
         &self,
         (anchors, [identity, issuer]): &Self::Contents,
-    ) -> Result<CurrentConfig<LoadedBroker>, TlsFileError> {
-        let (entries, lifetime) = anchors.load(CertificateRole::UpstreamCa)?;
+    ) -> Result<LoadedBroker, TlsFileError> {
+        let (entries, lifetime) = anchors.load()?;
         let mut lifetimes = Vec::from_iter(lifetime);
         let cas = Arc::new(CaFile::new(
             Purpose::Server,
@@ -196,7 +196,8 @@ impl ConfigSource for BrokerSource {
             Some(identity) => {
                 let (pair, lifetime) = identity.load(CertificateRole::UpstreamClient)?;
                 lifetimes.push(lifetime);
-                let mut config = builder.with_client_cert_resolver(pair);
+                let resolver = Arc::new(SingleCertAndKey::from(pair));
+                let mut config = builder.with_client_cert_resolver(resolver);
                 config.resumption = Resumption::disabled();
                 config
             }
@@ -209,17 +210,15 @@ impl ConfigSource for BrokerSource {
         let (issuer, lifetime) = issuer.as_ref().map(Issuer::load).transpose()?.unzip();
         lifetimes.extend(lifetime);
 
-        Ok(CurrentConfig {
-            config: Arc::new(LoadedBroker {
-                tls: Arc::new(config),
-                issuer,
-                caveat: is_old.then_some(Caveat::OldBrokerCa),
-                presents_version_1: identity.as_ref().is_some_and(IdentityFiles::has_version_1),
-                cas,
-                cas_loaded: self.ca_change.of(anchors.state()),
-                issuer_lifetimes,
-            }),
+        Ok(LoadedBroker {
+            tls: Arc::new(config),
+            issuer,
+            caveat: is_old.then_some(Caveat::OldBrokerCa),
+            presents_version_1: identity.as_ref().is_some_and(IdentityFiles::has_version_1),
+            cas,
+            cas_loaded: self.ca_change.of(anchors.state()),
             lifetimes,
+            issuer_lifetimes,
         })
     }
 }

@@ -1,11 +1,10 @@
 //! A certificate and its private key.
 
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::SystemTime;
 
 use rustls::pki_types::CertificateDer;
-use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::sign::CertifiedKey;
 
 use crate::caveat::has_version_1;
 use crate::error::TlsFileError;
@@ -63,15 +62,6 @@ impl IdentityFiles {
         [self.cert.state(), self.key.state()]
     }
 
-    /// The certificate and its key for connections, if they match.
-    pub(crate) fn load(
-        &self,
-        role: CertificateRole,
-    ) -> Result<(Arc<SingleCertAndKey>, Lifetime), TlsFileError> {
-        let (pair, lifetime) = self.load_pair(role)?;
-        Ok((Arc::new(pair.into()), lifetime))
-    }
-
     pub(crate) fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, TlsFileError> {
         self.cert.certificates()
     }
@@ -108,7 +98,8 @@ impl IdentityFiles {
             .is_ok_and(|chain| chain.first().is_some_and(has_version_1))
     }
 
-    pub(crate) fn load_pair(
+    /// The certificate and its key, if they match.
+    pub(crate) fn load(
         &self,
         role: CertificateRole,
     ) -> Result<(CertifiedKey, Lifetime), TlsFileError> {

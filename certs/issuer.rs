@@ -39,7 +39,7 @@ pub(crate) struct Issuer {
 
 impl Issuer {
     pub(crate) fn load(files: &IdentityFiles) -> Result<(Self, Lifetime), TlsFileError> {
-        let (pair, lifetime) = files.load_pair(CertificateRole::UpstreamClient)?;
+        let (pair, lifetime) = files.load(CertificateRole::UpstreamClient)?;
         let unsuitable = |why| TlsFileError::unsuitable(&lifetime.file, why);
 
         let own = pair

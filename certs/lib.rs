@@ -47,66 +47,14 @@ pub use {caveat::Caveat, explain::explain, server::ListenerTlsOptions, subject::
 /// For the program only; these items may change.
 #[doc(hidden)]
 pub mod internal {
-    use std::time::SystemTime;
-
-    pub use crate::server::{ENCRYPTION, Tickets};
-    pub use crate::verifier::ClientAuth;
-    use crate::{
-        BrokerTls, Lifetime, ListenerTls, ListenerTlsFiles, ListenerTlsOptions, TlsFileError,
+    pub use crate::client::{
+        broker_fault, broker_lifetimes, distrusted_broker_cas, presents_version_1_to_broker,
     };
-
-    /// Loads the files of a listener for the first time.
-    pub fn load_listener(
-        files: ListenerTlsFiles,
-        options: ListenerTlsOptions,
-        client_auth: ClientAuth,
-        tickets: Tickets,
-    ) -> Result<ListenerTls, TlsFileError> {
-        ListenerTls::load_for(files, options, client_auth, tickets)
-    }
-
-    pub fn presents_version_1_to_clients(tls: &ListenerTls) -> bool {
-        tls.presents_version_1()
-    }
-
-    pub fn presents_version_1_to_broker(tls: &BrokerTls) -> bool {
-        tls.presents_version_1()
-    }
-
-    pub fn distrusted_client_cas(tls: &ListenerTls) -> Vec<String> {
-        tls.distrusted()
-    }
-
-    pub fn distrusted_broker_cas(tls: &BrokerTls) -> Vec<String> {
-        tls.distrusted()
-    }
-
-    /// The dates of a listener's files. A CA file has those of the valid CA that expires next, and of one that has
-    /// expired since the file changed.
-    pub fn listener_lifetimes(tls: &ListenerTls, now: SystemTime) -> Vec<Lifetime> {
-        tls.lifetimes_at(now)
-    }
-
-    /// The dates of the files for the broker. A CA file has those of the valid CA that expires next, and of one that has
-    /// expired since the file changed.
-    pub fn broker_lifetimes(tls: &BrokerTls, now: SystemTime) -> Vec<Lifetime> {
-        tls.lifetimes_at(now)
-    }
-
-    /// Why a listener's files, as they are on the disk, cannot be loaded.
-    pub fn listener_fault(tls: &ListenerTls) -> Option<TlsFileError> {
-        tls.fault()
-    }
-
-    /// Why the files for the broker, as they are on the disk, cannot be loaded.
-    pub fn broker_fault(tls: &BrokerTls) -> Option<TlsFileError> {
-        tls.fault()
-    }
-
-    /// The dates of each revocation list in force.
-    pub fn revocation_lists(tls: &ListenerTls) -> Vec<Lifetime> {
-        tls.revocation_lists()
-    }
+    pub use crate::server::{
+        ENCRYPTION, Tickets, distrusted_client_cas, listener_fault, listener_lifetimes,
+        load_listener, presents_version_1_to_clients, revocation_lists,
+    };
+    pub use crate::verifier::ClientAuth;
 }
 
 /// The oldest TLS version that is allowed.

@@ -7,7 +7,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 
 use crate::error::TlsFileError;
-use crate::lifetime::Lifetime;
 use crate::pem_file::FileState;
 
 /// The result of a reload.
@@ -37,17 +36,7 @@ pub(crate) trait ConfigSource {
     /// Identifies the contents, to detect changes.
     fn states(&self, reading: &Self::Contents) -> Vec<FileState>;
 
-    fn make(
-        &self,
-        reading: &Self::Contents,
-    ) -> Result<CurrentConfig<Self::TlsConfig>, TlsFileError>;
-}
-
-/// A configuration and the validity of its certificates.
-#[derive(Debug)]
-pub(crate) struct CurrentConfig<C> {
-    pub(crate) config: Arc<C>,
-    pub(crate) lifetimes: Vec<Lifetime>,
+    fn make(&self, reading: &Self::Contents) -> Result<Self::TlsConfig, TlsFileError>;
 }
 
 /// A configuration that is reloaded from its files.
@@ -58,7 +47,7 @@ pub(crate) struct ReloadableConfig<S: ConfigSource> {
     /// their order.
     seen: Mutex<LastReading>,
     /// The configuration from the last usable contents. The lock is held only for copying the pointer.
-    current_config: Mutex<Arc<CurrentConfig<S::TlsConfig>>>,
+    current_config: Mutex<Arc<S::TlsConfig>>,
 }
 
 /// The contents at the last reload.
@@ -84,7 +73,7 @@ impl<S: ConfigSource> ReloadableConfig<S> {
         })
     }
 
-    pub(crate) fn current_config(&self) -> Arc<CurrentConfig<S::TlsConfig>> {
+    pub(crate) fn current_config(&self) -> Arc<S::TlsConfig> {
         Arc::clone(&locked(&self.current_config))
     }
 
@@ -160,14 +149,11 @@ mod tests {
             vec![*reading]
         }
 
-        fn make(&self, reading: &FileState) -> Result<CurrentConfig<FileState>, TlsFileError> {
+        fn make(&self, reading: &FileState) -> Result<FileState, TlsFileError> {
             if *reading == contents(0) || *reading == ABSENT {
                 return Err(TlsFileError::NoSystemRoots);
             }
-            Ok(CurrentConfig {
-                config: Arc::new(*reading),
-                lifetimes: Vec::new(),
-            })
+            Ok(*reading)
         }
     }
 
@@ -196,7 +182,7 @@ mod tests {
         ] {
             files.source.0.set(state);
             assert_eq!(files.reload(), answer, "{state:?}");
-            assert_eq!(*files.current_config().config, current_config, "{state:?}");
+            assert_eq!(*files.current_config(), current_config, "{state:?}");
         }
     }
 

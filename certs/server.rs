@@ -8,6 +8,7 @@ use rustls::ServerConfig;
 use rustls::client::verify_server_name;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::{self, NoServerSessionStorage};
+use rustls::sign::SingleCertAndKey;
 
 use crate::ca_file::CaFile;
 use crate::caveat::{Caveat, has_old_root, has_version_1};
@@ -17,7 +18,7 @@ use crate::lifetime::{CertificateRole, Lifetime};
 use crate::pem_file::{FileState, PemFile};
 use crate::provider::{provider, ticketer, versions};
 use crate::purpose::Purpose;
-use crate::reload::{ConfigSource, CurrentConfig, LastChange, Reload, ReloadableConfig};
+use crate::reload::{ConfigSource, LastChange, Reload, ReloadableConfig};
 use crate::revocation::RevocationLists;
 use crate::verifier::{ClientAuth, ClientVerifier};
 use crate::x509::{ALTERNATIVE_NAMES, ParsedCertificate};
@@ -79,6 +80,7 @@ struct LoadedListener {
     /// When the CA file last changed.
     cas_loaded: Option<SystemTime>,
     lists: Vec<Lifetime>,
+    lifetimes: Vec<Lifetime>,
     issuer_lifetime: Option<Lifetime>,
 }
 
@@ -94,71 +96,25 @@ impl ListenerTls {
         files: ListenerTlsFiles,
         options: ListenerTlsOptions,
     ) -> Result<Self, TlsFileError> {
-        Self::load_for(files, options, ClientAuth::Required, Tickets::Sent)
-    }
-
-    pub(crate) fn load_for(
-        files: ListenerTlsFiles,
-        options: ListenerTlsOptions,
-        client_auth: ClientAuth,
-        tickets: Tickets,
-    ) -> Result<Self, TlsFileError> {
-        let source = ListenerSource {
-            files,
-            options,
-            client_auth,
-            tickets,
-            ca_change: LastChange::default(),
-        };
-        ReloadableConfig::load(source).map(Self)
+        load_listener(files, options, ClientAuth::Required, Tickets::Sent)
     }
 
     /// Whether the certificate for clients contains a name.
     #[doc(hidden)]
     pub fn is_valid_for(&self, name: &ServerName<'_>) -> bool {
-        server::ParsedCertificate::try_from(&self.0.current_config().config.certificate)
+        server::ParsedCertificate::try_from(&self.0.current_config().certificate)
             .is_ok_and(|it| verify_server_name(&it, name).is_ok())
     }
 
     /// The reasons for warnings about the files in use.
     #[doc(hidden)]
     pub fn caveats(&self) -> Vec<Caveat> {
-        self.0.current_config().config.caveats.clone()
-    }
-
-    pub(crate) fn presents_version_1(&self) -> bool {
-        has_version_1(&self.0.current_config().config.certificate)
-    }
-
-    /// A sentence for each entry of the CA file that is not trusted to sign.
-    pub(crate) fn distrusted(&self) -> Vec<String> {
-        let cas = &self.0.current_config().config.cas;
-        cas.iter()
-            .flat_map(|it| it.distrusted(UnixTime::now()))
-            .collect()
-    }
-
-    pub(crate) fn lifetimes_at(&self, now: SystemTime) -> Vec<Lifetime> {
-        let current = self.0.current_config();
-        let mut lifetimes = match (&current.config.cas, current.config.cas_loaded) {
-            (Some(cas), Some(loaded)) => cas.narrowed(&current.lifetimes, loaded, now),
-            _ => current.lifetimes.clone(),
-        };
-        lifetimes.extend(current.config.issuer_lifetime.clone());
-        lifetimes
-    }
-
-    pub(crate) fn revocation_lists(&self) -> Vec<Lifetime> {
-        self.0.current_config().config.lists.clone()
-    }
-
-    pub(crate) fn fault(&self) -> Option<TlsFileError> {
-        self.0.fault()
+        self.0.current_config().caveats.clone()
     }
 
     /// The configuration for a new connection.
     pub fn current(&self) -> Arc<ServerConfig> {
-        Arc::clone(&self.0.current_config().config.tls)
+        Arc::clone(&self.0.current_config().tls)
     }
 
     /// Reloads the files if they have changed. Call this where waiting for the disk is acceptable.
@@ -170,6 +126,58 @@ impl ListenerTls {
     pub fn lifetimes(&self) -> Vec<Lifetime> {
         self.0.current_config().lifetimes.clone()
     }
+}
+
+/// Loads the files of a listener for the first time.
+pub fn load_listener(
+    files: ListenerTlsFiles,
+    options: ListenerTlsOptions,
+    client_auth: ClientAuth,
+    tickets: Tickets,
+) -> Result<ListenerTls, TlsFileError> {
+    let source = ListenerSource {
+        files,
+        options,
+        client_auth,
+        tickets,
+        ca_change: LastChange::default(),
+    };
+    ReloadableConfig::load(source).map(ListenerTls)
+}
+
+/// Whether the certificate for clients has X.509 version 1.
+pub fn presents_version_1_to_clients(tls: &ListenerTls) -> bool {
+    has_version_1(&tls.0.current_config().certificate)
+}
+
+/// A sentence for each entry of the CA file that is not trusted to sign.
+pub fn distrusted_client_cas(tls: &ListenerTls) -> Vec<String> {
+    match &tls.0.current_config().cas {
+        Some(cas) => cas.distrusted(UnixTime::now()),
+        None => Vec::new(),
+    }
+}
+
+/// The dates of a listener's files. A CA file has those of the valid CA that expires next, and of one that has
+/// expired since the file changed.
+pub fn listener_lifetimes(tls: &ListenerTls, now: SystemTime) -> Vec<Lifetime> {
+    let current = tls.0.current_config();
+    let mut lifetimes = match (&current.cas, current.cas_loaded) {
+        (Some(cas), Some(loaded)) => cas.narrowed(&current.lifetimes, loaded, now),
+        _ => current.lifetimes.clone(),
+    };
+    lifetimes.extend(current.issuer_lifetime.clone());
+    lifetimes
+}
+
+/// The dates of each revocation list in force.
+pub fn revocation_lists(tls: &ListenerTls) -> Vec<Lifetime> {
+    tls.0.current_config().lists.clone()
+}
+
+/// Why a listener's files, as they are on the disk, cannot be loaded.
+pub fn listener_fault(tls: &ListenerTls) -> Option<TlsFileError> {
+    tls.0.fault()
 }
 
 impl ConfigSource for ListenerSource {
@@ -193,7 +201,7 @@ impl ConfigSource for ListenerSource {
     fn make(
         &self,
         (identity, [client_ca, client_crl]): &Self::Contents,
-    ) -> Result<CurrentConfig<LoadedListener>, TlsFileError> {
+    ) -> Result<LoadedListener, TlsFileError> {
         let (pair, lifetime) = identity.load(CertificateRole::Server)?;
         let mut lifetimes = vec![lifetime];
         let certificate = identity.certificates()?.swap_remove(0);
@@ -237,7 +245,7 @@ impl ConfigSource for ListenerSource {
             }
         };
 
-        let mut config = builder.with_cert_resolver(pair);
+        let mut config = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(pair)));
         config.max_fragment_size = self
             .options
             .max_record
@@ -255,19 +263,17 @@ impl ConfigSource for ListenerSource {
             None => config.send_tls13_tickets = 0,
         }
 
-        Ok(CurrentConfig {
-            config: Arc::new(LoadedListener {
-                tls: Arc::new(config),
-                certificate,
-                caveats,
-                cas,
-                cas_loaded: client_ca
-                    .as_ref()
-                    .map(|file| self.ca_change.of(file.state())),
-                lists,
-                issuer_lifetime: identity.issuer_lifetime(CertificateRole::Server),
-            }),
+        Ok(LoadedListener {
+            tls: Arc::new(config),
+            certificate,
+            caveats,
+            cas,
+            cas_loaded: client_ca
+                .as_ref()
+                .map(|file| self.ca_change.of(file.state())),
+            lists,
             lifetimes,
+            issuer_lifetime: identity.issuer_lifetime(CertificateRole::Server),
         })
     }
 }

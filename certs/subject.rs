@@ -142,11 +142,7 @@ fn escaped(text: &str) -> String {
 }
 
 fn hexadecimal(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut out, byte| {
-        // Writing to a string does not fail.
-        let _ = write!(out, "{byte:02X}");
-        out
-    })
+    bytes.iter().map(|byte| format!("{byte:02X}")).collect()
 }
 
 /// RFC 4514 §3, then RFC 4519 and, for mail addresses, RFC 2985.

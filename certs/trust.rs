@@ -49,15 +49,15 @@ impl CaCertificates {
         }
     }
 
-    /// The CAs, at least one. The validity is known only for those in a file.
+    /// The CAs for the broker, at least one. The validity is known only for those in a file.
     pub(crate) fn load(
         &self,
-        role: CertificateRole,
     ) -> Result<(Vec<CertificateDer<'static>>, Option<Lifetime>), TlsFileError> {
         match self {
             Self::System(certificates) => Ok((from_system(certificates)?, None)),
             Self::File(file) => {
-                from_file(file, role).map(|(roots, lifetime)| (roots, Some(lifetime)))
+                let (roots, lifetime) = from_file(file, CertificateRole::UpstreamCa)?;
+                Ok((roots, Some(lifetime)))
             }
         }
     }
@@ -105,18 +105,18 @@ mod tests {
 
     #[test]
     fn a_system_without_cas_is_an_error() {
-        let empty = CaCertificates::System(Vec::new()).load(CertificateRole::UpstreamCa);
+        let empty = CaCertificates::System(Vec::new()).load();
         let error = empty.map(|_| ()).unwrap_err();
         assert_eq!(error, TlsFileError::NoSystemRoots);
         let odd = CaCertificates::System(vec![CertificateDer::from_slice(b"odd")]);
-        assert!(odd.load(CertificateRole::UpstreamCa).is_err());
+        assert!(odd.load().is_err());
     }
 
     #[test]
     fn an_unusable_system_ca_is_skipped() {
         let odd = CertificateDer::from_slice(b"odd");
         let anchors = CaCertificates::System(vec![odd, ca()]);
-        let (roots, lifetime) = anchors.load(CertificateRole::UpstreamCa).unwrap();
+        let (roots, lifetime) = anchors.load().unwrap();
         assert_eq!((roots.len(), lifetime), (1, None));
     }
 

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::verify_server_name;
-use rustls::crypto::{verify_tls12_signature, verify_tls13_signature};
+use rustls::crypto::{
+    verify_tls12_signature, verify_tls13_signature, verify_tls13_signature_with_raw_key,
+};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
@@ -151,7 +153,11 @@ fn verify_tls13(
     signature: &DigitallySignedStruct,
 ) -> Result<HandshakeSignatureValid, Error> {
     match Version1::of(certificate)? {
-        Some(old) => old.verify_tls13_signature(message, signature),
+        // rustls refuses the schemes that TLS 1.3 forbids.
+        Some(old) => {
+            let key = old.public_key().into();
+            verify_tls13_signature_with_raw_key(message, &key, signature, &ALGORITHMS)
+        }
         None => verify_tls13_signature(message, certificate, signature, &ALGORITHMS),
     }
 }

@@ -6,7 +6,6 @@
 use std::sync::Arc;
 
 use rustls::client::danger::HandshakeSignatureValid;
-use rustls::crypto::verify_tls13_signature_with_raw_key;
 use rustls::pki_types::UnixTime;
 use rustls::{CertificateError, DigitallySignedStruct, Error, OtherError, PeerMisbehaved};
 
@@ -139,15 +138,6 @@ impl<'a> Version1<'a> {
             true => Ok(HandshakeSignatureValid::assertion()),
             false => Err(CertificateError::BadSignature.into()),
         }
-    }
-
-    /// Verifies that the peer has the key. rustls refuses the schemes that TLS 1.3 forbids.
-    pub(crate) fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature_with_raw_key(message, &self.public_key().into(), signed, &ALGORITHMS)
     }
 
     /// Its SubjectPublicKeyInfo in DER.
