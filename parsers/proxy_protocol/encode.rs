@@ -1,6 +1,6 @@
 //! Writes PROXY protocol headers.
 
-use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use super::v1::{self, CRLF};
 use super::v2::{self, INET, INET6, PROXY, STREAM, VERSION};
@@ -12,23 +12,20 @@ use super::{Addresses, Version};
 /// written as an IPv4-mapped IPv6 address (RFC 4291 §2.5.5.2), as HAProxy does for version 2. The
 /// alternative, UNKNOWN, would lose the client's address.
 pub fn encode(out: &mut Vec<u8>, version: Version, addresses: &Addresses) {
-    let Addresses {
-        source,
-        destination,
-    } = addresses;
+    let (source, destination) = (addresses.source, addresses.destination);
     let pair = match (source.ip(), destination.ip()) {
         (IpAddr::V4(source), IpAddr::V4(destination)) => Pair::V4(source, destination),
         (source, destination) => Pair::V6(mapped(source), mapped(destination)),
     };
     match version {
         Version::V1 => line(out, &pair, source.port(), destination.port()),
-        Version::V2 => binary(out, &pair, source, destination),
+        Version::V2 => binary(out, &pair, source.port(), destination.port()),
     }
 }
 
 /// Two addresses of one family.
 enum Pair {
-    V4(std::net::Ipv4Addr, std::net::Ipv4Addr),
+    V4(Ipv4Addr, Ipv4Addr),
     V6(Ipv6Addr, Ipv6Addr),
 }
 
@@ -51,16 +48,12 @@ fn line(out: &mut Vec<u8>, pair: &Pair, source_port: u16, destination_port: u16)
 }
 
 /// Appends a binary header without TLVs (§2.2).
-fn binary(out: &mut Vec<u8>, pair: &Pair, source: &SocketAddr, destination: &SocketAddr) {
+fn binary(out: &mut Vec<u8>, pair: &Pair, source_port: u16, destination_port: u16) {
     let (family, addresses) = match pair {
         Pair::V4(source, destination) => (INET, [source.octets(), destination.octets()].concat()),
         Pair::V6(source, destination) => (INET6, [source.octets(), destination.octets()].concat()),
     };
-    let ports = [
-        source.port().to_be_bytes(),
-        destination.port().to_be_bytes(),
-    ]
-    .concat();
+    let ports = [source_port.to_be_bytes(), destination_port.to_be_bytes()].concat();
     // The length is 12 or 36.
     let len = (addresses.len() + ports.len()) as u16;
     out.extend_from_slice(v2::SIGNATURE);

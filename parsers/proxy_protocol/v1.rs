@@ -1,13 +1,7 @@
 //! Version 1: a line of text.
 
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::str::{self, FromStr};
-
-use nom::bytes::complete::{tag, take_till};
-use nom::combinator::{all_consuming, cut};
-use nom::error::{ErrorKind, ParseError};
-use nom::sequence::terminated;
-use nom::{Err, IResult, Parser};
 
 use super::fault::{Fault, Malformed};
 use super::{Addresses, Header, Version, signed};
@@ -57,16 +51,15 @@ pub(super) fn header(input: &[u8]) -> Result<Parsed<Header>, Malformed> {
         };
     };
 
-    let fields = line.get(fields_at..end).unwrap_or_default();
+    let fields = Fields {
+        line: line.get(..end).unwrap_or_default(),
+        at: fields_at,
+    };
     let addresses = match protocol.family {
-        Family::V4 => Some(addresses::<Ipv4Addr>(fields)),
-        Family::V6 => Some(addresses::<Ipv6Addr>(fields)),
+        Family::V4 => Some(fields.addresses::<Ipv4Addr>()?),
+        Family::V6 => Some(fields.addresses::<Ipv6Addr>()?),
         Family::Unknown => None,
     };
-    let addresses = addresses.transpose().map_err(|offence| Malformed {
-        at: end - offence.rest.len(),
-        what: offence.what,
-    })?;
 
     Ok(Parsed::Value(Header {
         version: Version::V1,
@@ -109,56 +102,47 @@ const PROTOCOLS: [LineProtocol; 3] = [
     },
 ];
 
-/// Reads the four fields after the protocol.
-fn addresses<A>(fields: &[u8]) -> Result<Addresses, Offence<'_>>
-where
-    A: FromStr,
-    (A, u16): Into<SocketAddr>,
-{
-    let address = || field(Fault::BadAddress, |word| word.parse::<A>().ok());
-    let port = || field(Fault::BadPort, port);
-    let mut line = all_consuming((
-        terminated(address(), space),
-        terminated(address(), space),
-        terminated(port(), space),
-        port(),
-    ));
-
-    match line.parse(fields) {
-        Ok((_, (source, destination, source_port, destination_port))) => Ok(Addresses {
-            source: (source, source_port).into(),
-            destination: (destination, destination_port).into(),
-        }),
-        Err(Err::Error(offence) | Err::Failure(offence)) => Err(offence),
-        Err(Err::Incomplete(_)) => Err(Offence {
-            rest: &[],
-            what: Fault::FieldMissing,
-        }),
-    }
+/// The fields after the protocol. A single space separates them.
+struct Fields<'a> {
+    /// The whole line, without its end.
+    line: &'a [u8],
+    /// The offset of the next field. After the last field, `at == line.len() + 1`.
+    at: usize,
 }
 
-/// Reads one field.
-fn field<'a, T>(
-    what: Fault,
-    read: impl Fn(&str) -> Option<T>,
-) -> impl Parser<&'a [u8], Output = T, Error = Offence<'a>> {
-    move |input: &'a [u8]| {
-        let (rest, word) = take_till(|byte| byte == b' ').parse(input)?;
-        let what = if word.is_empty() && rest.is_empty() {
-            Fault::FieldMissing
-        } else {
-            what
-        };
-        match str::from_utf8(word).ok().and_then(&read) {
-            Some(value) => Ok((rest, value)),
-            None => Err(Err::Failure(Offence { rest: input, what })),
+impl Fields<'_> {
+    /// Reads the four fields, with addresses of the family `A`.
+    fn addresses<A: FromStr + Into<IpAddr>>(mut self) -> Result<Addresses, Malformed> {
+        let address = |word: &str| word.parse::<A>().ok();
+        let source = self.next(address, Fault::BadAddress)?;
+        let destination = self.next(address, Fault::BadAddress)?;
+        let source_port = self.next(port, Fault::BadPort)?;
+        let destination_port = self.next(port, Fault::BadPort)?;
+
+        // A space follows the last field.
+        if self.at <= self.line.len() {
+            return malformed(self.at - 1, Fault::TrailingOctets);
         }
+        Ok(Addresses {
+            source: SocketAddr::new(source.into(), source_port),
+            destination: SocketAddr::new(destination.into(), destination_port),
+        })
     }
-}
 
-/// The single space between two fields.
-fn space(input: &[u8]) -> IResult<&[u8], &[u8], Offence<'_>> {
-    cut(tag(&b" "[..])).parse(input)
+    /// Reads one field. `what` is the fault if `read` refuses it.
+    fn next<T>(&mut self, read: impl Fn(&str) -> Option<T>, what: Fault) -> Result<T, Malformed> {
+        let rest = self.line.get(self.at..).unwrap_or_default();
+        if rest.is_empty() {
+            return malformed(self.line.len(), Fault::FieldMissing);
+        }
+
+        let word = rest.split(|&byte| byte == b' ').next().unwrap_or(rest);
+        let Some(value) = str::from_utf8(word).ok().and_then(read) else {
+            return malformed(self.at, what);
+        };
+        self.at += word.len() + 1;
+        Ok(value)
+    }
 }
 
 /// Reads a port without a sign or leading zeros.
@@ -166,26 +150,6 @@ fn port(word: &str) -> Option<u16> {
     let is_plain = word.bytes().all(|byte| byte.is_ascii_digit());
     let is_padded = word.len() > 1 && word.starts_with('0');
     word.parse().ok().filter(|_| is_plain && !is_padded)
-}
-
-/// An error, and the bytes from its position to the end of the line.
-struct Offence<'a> {
-    rest: &'a [u8],
-    what: Fault,
-}
-
-impl<'a> ParseError<&'a [u8]> for Offence<'a> {
-    fn from_error_kind(rest: &'a [u8], kind: ErrorKind) -> Self {
-        let what = match kind {
-            ErrorKind::Eof => Fault::TrailingOctets,
-            _ => Fault::FieldMissing,
-        };
-        Self { rest, what }
-    }
-
-    fn append(_: &'a [u8], _: ErrorKind, other: Self) -> Self {
-        other
-    }
 }
 
 fn malformed<T>(at: usize, what: Fault) -> Result<T, Malformed> {

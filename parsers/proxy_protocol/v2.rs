@@ -1,9 +1,6 @@
 //! Version 2: a binary header.
 
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
-
-use nom::number::complete::{be_u16, be_u32, be_u128};
-use nom::{IResult, Parser};
+use std::net::{IpAddr, SocketAddr};
 
 use super::fault::{Fault, Malformed};
 use super::{Addresses, CEILING, Header, Version, checksum, signed};
@@ -49,31 +46,25 @@ pub(super) fn header(input: &[u8]) -> Result<Parsed<Header>, Malformed> {
     if len < FIXED + family.len() {
         return fault(Fault::TooShort);
     }
-    let Some(block) = input.get(FIXED..len) else {
+    let Some(whole) = input.get(..len) else {
         return Ok(Parsed::NeedMore(len));
     };
 
-    let addresses = match family {
-        Family::Inet => inet(block),
-        Family::Inet6 => inet6(block),
-        Family::Skipped => {
-            return Ok(Parsed::Value(Header {
-                version: Version::V2,
-                len,
-                addresses: None,
-            }));
-        }
-    };
     // The length was checked above, so the addresses are complete.
-    let Ok((tlvs, addresses)) = addresses else {
-        return fault(Fault::TooShort);
+    let (_, block) = whole.split_at(FIXED);
+    let addresses = match family {
+        Family::Inet => addresses::<4>(block),
+        Family::Inet6 => addresses::<16>(block),
+        Family::Skipped => None,
     };
+    if addresses.is_some() {
+        checksum::verify(whole, FIXED + family.len())?;
+    }
 
-    checksum::verify(input.get(..len).unwrap_or_default(), len - tlvs.len())?;
     Ok(Parsed::Value(Header {
         version: Version::V2,
         len,
-        addresses: Some(addresses),
+        addresses,
     }))
 }
 
@@ -124,29 +115,18 @@ fn family(byte: u8) -> Result<Family, Malformed> {
     }
 }
 
-/// Reads the addresses of a TCP connection over IPv4.
-fn inet(block: &[u8]) -> IResult<&[u8], Addresses> {
-    let address = || be_u32.map(Ipv4Addr::from_bits);
-    both(address(), address()).parse(block)
-}
-
-/// Reads the addresses of a TCP connection over IPv6.
-fn inet6(block: &[u8]) -> IResult<&[u8], Addresses> {
-    let address = || be_u128.map(Ipv6Addr::from_bits);
-    both(address(), address()).parse(block)
-}
-
-/// Reads both addresses, then both ports.
-fn both<'a, A>(
-    source: impl Parser<&'a [u8], Output = A, Error = nom::error::Error<&'a [u8]>>,
-    destination: impl Parser<&'a [u8], Output = A, Error = nom::error::Error<&'a [u8]>>,
-) -> impl Parser<&'a [u8], Output = Addresses, Error = nom::error::Error<&'a [u8]>>
+/// Reads both addresses, which have `LEN` bytes each, then both ports.
+fn addresses<const LEN: usize>(block: &[u8]) -> Option<Addresses>
 where
-    (A, u16): Into<SocketAddr>,
+    IpAddr: From<[u8; LEN]>,
 {
-    (source, destination, be_u16, be_u16).map(|(source, destination, from, to)| Addresses {
-        source: (source, from).into(),
-        destination: (destination, to).into(),
+    let (&source, rest) = block.split_first_chunk::<LEN>()?;
+    let (&destination, rest) = rest.split_first_chunk::<LEN>()?;
+    let (&source_port, rest) = rest.split_first_chunk()?;
+    let &destination_port = rest.first_chunk()?;
+    Some(Addresses {
+        source: SocketAddr::new(source.into(), u16::from_be_bytes(source_port)),
+        destination: SocketAddr::new(destination.into(), u16::from_be_bytes(destination_port)),
     })
 }
 
