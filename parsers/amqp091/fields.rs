@@ -1,36 +1,14 @@
 //! nom parsers for the arguments of methods in complete frames.
 
 use nom::bytes::complete::take;
-use nom::error::{ErrorKind, ParseError};
 use nom::number::complete::{be_u8, be_u16, be_u32, be_u64};
 use nom::{Err, IResult, Parser};
 
 use super::fault::{Fault, Malformed};
 use super::table::Table;
 
-/// The result of a parser inside the arguments of a method.
-pub(super) type Field<'a, T> = IResult<&'a [u8], T, Offence<'a>>;
-
-/// An error, and the bytes from its position to the end of the arguments.
-#[derive(Debug)]
-pub(super) struct Offence<'a> {
-    rest: &'a [u8],
-    what: Fault,
-}
-
-impl<'a> ParseError<&'a [u8]> for Offence<'a> {
-    /// The parsers of nom only fail here if bytes are missing.
-    fn from_error_kind(rest: &'a [u8], _: ErrorKind) -> Self {
-        Self {
-            rest,
-            what: Fault::ArgumentBeyondEnd,
-        }
-    }
-
-    fn append(_: &'a [u8], _: ErrorKind, other: Self) -> Self {
-        other
-    }
-}
+/// The result of a parser inside the arguments of a method. It fails only if bytes are missing.
+pub(super) type Field<'a, T> = IResult<&'a [u8], T>;
 
 /// Converts the result of a parser for all arguments. `end` is the offset of their end in the
 /// frame. Bytes after the last argument are an error.
@@ -46,17 +24,14 @@ pub(super) fn all<T>(end: usize, answer: Field<'_, T>) -> Result<T, Malformed> {
 
 /// Like [`all`], but accepts further arguments after the parsed ones.
 pub(super) fn first<T>(end: usize, answer: Field<'_, T>) -> Result<T, Malformed> {
-    let offence = match answer {
+    let rest_len = match answer {
         Ok((_, value)) => return Ok(value),
-        Err(Err::Error(offence) | Err::Failure(offence)) => offence,
-        Err(Err::Incomplete(_)) => Offence {
-            rest: &[],
-            what: Fault::ArgumentBeyondEnd,
-        },
+        Err(Err::Error(error) | Err::Failure(error)) => error.input.len(),
+        Err(Err::Incomplete(_)) => 0,
     };
     Err(Malformed {
-        at: end - offence.rest.len(),
-        what: offence.what,
+        at: end - rest_len,
+        what: Fault::ArgumentBeyondEnd,
     })
 }
 

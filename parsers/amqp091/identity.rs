@@ -1,6 +1,7 @@
 //! Reads the name of a client from the response of its security mechanism. Passwords are ignored.
 
 use super::table::Table;
+use crate::amqp10::identity::plain_name;
 
 /// A security mechanism in connection.start-ok.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,25 +36,11 @@ impl Mechanism {
 /// is used instead.
 pub fn identity(mechanism: Mechanism, response: &[u8]) -> Option<&str> {
     let name = match mechanism {
-        Mechanism::Plain => plain(response)?,
+        Mechanism::Plain => plain_name(response)?.as_bytes(),
         Mechanism::AmqPlain => Table(response).longstr(b"LOGIN")?,
         Mechanism::External => response,
         Mechanism::Other => return None,
     };
     let name = std::str::from_utf8(name).ok()?;
     (!name.is_empty()).then_some(name)
-}
-
-/// ```text
-/// +---------+------+---------+------+----------+
-/// | authzid | 0x00 | authcid | 0x00 | password |   RFC 4616 §2
-/// +---------+------+---------+------+----------+
-/// ```
-fn plain(response: &[u8]) -> Option<&[u8]> {
-    let mut parts = response.splitn(3, |&byte| byte == 0);
-    let _authzid = parts.next()?;
-    let authcid = parts.next()?;
-    // A PLAIN message must have a password.
-    parts.next()?;
-    Some(authcid)
 }

@@ -78,26 +78,9 @@ pub fn common_content(input: &[u8]) -> Option<Common<'_>> {
     let method_len = FrameHeader::EMPTY_FRAME_LEN + payload.len();
 
     let (its, header, rest) = frame(FrameType::Header, rest)?;
-    let &[
-        _,
-        _,
-        _,
-        _,
-        b0,
-        b1,
-        b2,
-        b3,
-        b4,
-        b5,
-        b6,
-        b7,
-        ref properties @ ..,
-    ] = header
-    else {
-        return None;
-    };
-    let body_size = u64::from_be_bytes([b0, b1, b2, b3, b4, b5, b6, b7]);
-    let body_size = usize::try_from(body_size).ok()?;
+    let (_class_and_weight, header_rest) = header.split_at_checked(4)?;
+    let (body_size, properties) = header_rest.split_first_chunk()?;
+    let body_size = usize::try_from(u64::from_be_bytes(*body_size)).ok()?;
     if its != channel {
         return None;
     }

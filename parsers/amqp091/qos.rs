@@ -3,10 +3,7 @@
 use super::{FrameHeader, MethodId};
 
 /// The class and the method of basic.qos.
-pub const BASIC_QOS: MethodId = MethodId {
-    class: 60,
-    method: 10,
-};
+pub const BASIC_QOS: MethodId = MethodId::of(60, 10);
 
 /// What a prefetch count applies to, as RabbitMQ reads the field `global`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

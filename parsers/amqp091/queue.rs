@@ -4,15 +4,9 @@ use super::fields::shortstr;
 use super::{FrameHeader, MethodId};
 
 /// The class and the method of queue.declare.
-pub const QUEUE_DECLARE: MethodId = MethodId {
-    class: 50,
-    method: 10,
-};
+pub const QUEUE_DECLARE: MethodId = MethodId::of(50, 10);
 /// The class and the method of queue.declare-ok.
-pub const QUEUE_DECLARE_OK: MethodId = MethodId {
-    class: 50,
-    method: 11,
-};
+pub const QUEUE_DECLARE_OK: MethodId = MethodId::of(50, 11);
 
 /// A queue that is exclusive or auto-delete.
 #[derive(Clone, Copy, Debug)]

@@ -67,7 +67,10 @@ impl<'a> Performative<'a> {
     /// Returns any text in the properties of an open.
     #[doc(hidden)]
     pub fn text_property(&self, key: &str) -> Option<&'a str> {
-        text_in(self.read(Descriptor::Open, properties).ok()??, key)
+        if self.descriptor != Descriptor::Open {
+            return None;
+        }
+        text_in(self.field(OPEN_PROPERTIES)?, key)
     }
 
     /// Reads the fields of a begin.
@@ -108,15 +111,6 @@ fn open(fields: &[u8]) -> Field<'_, Open<'_>> {
     Ok((rest, open))
 }
 
-/// Finds the properties of an open, which follow nine other fields.
-pub(super) fn properties(fields: &[u8]) -> Field<'_, Option<&[u8]>> {
-    let mut rest = fields;
-    for _ in 0..9 {
-        (rest, _) = optional(any)(rest)?;
-    }
-    optional(any)(rest)
-}
-
 fn begin(fields: &[u8]) -> Field<'_, Begin> {
     let (rest, remote_channel) = optional(ushort)(fields)?;
     let (rest, next_outgoing_id) = mandatory(uint)(rest)?;
@@ -132,3 +126,6 @@ fn begin(fields: &[u8]) -> Field<'_, Begin> {
     };
     Ok((rest, begin))
 }
+
+/// The index of the field `properties` in an open (AMQP 1.0 §2.7.1).
+pub(super) const OPEN_PROPERTIES: usize = 9;

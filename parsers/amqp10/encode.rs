@@ -6,7 +6,6 @@
 use super::attach::{Attach, Detach, ReceiverSettleMode, Role, SenderSettleMode};
 use super::connection::{Begin, Close, End, Open};
 use super::disposition::Disposition;
-use super::error::AmqpError;
 use super::flow::Flow;
 use super::frame_header::{Channel, FrameHeader, FrameType, Handle};
 use super::list::ListWriter;
@@ -29,7 +28,7 @@ pub fn empty_frame(out: &mut Vec<u8>) {
 pub fn open(out: &mut Vec<u8>, open: &Open<'_>) {
     amqp(out, Channel(0), 0x10, |list| {
         list.field(|out| string(out, open.container_id))
-            .field(|out| optional_string(out, open.hostname))
+            .optional(open.hostname, string)
             .value(other_than(u32::MAX, open.max_frame_size).map(uint))
             .value(other_than(u16::MAX, open.channel_max.0).map(ushort))
             .value(open.idle_time_out.map(uint));
@@ -112,7 +111,7 @@ pub fn transfer_head(
     amqp(out, channel, 0x14, |list| {
         list.value(Some(uint(transfer.handle.0)))
             .value(transfer.delivery_id.map(uint))
-            .field(|out| optional_binary(out, transfer.delivery_tag))
+            .optional(transfer.delivery_tag, binary)
             .value(transfer.message_format.map(uint))
             .value(transfer.settled.map(boolean))
             .value(if_true(transfer.more))
@@ -142,21 +141,21 @@ pub fn detach(out: &mut Vec<u8>, channel: Channel, detach: &Detach<'_>) {
     amqp(out, channel, 0x16, |list| {
         list.value(Some(uint(detach.handle.0)))
             .value(if_true(detach.closed))
-            .field(|out| optional_error(out, detach.error.as_ref()));
+            .optional(detach.error, |out, error| error.write(out));
     });
 }
 
 /// Appends an end (AMQP 1.0 §2.7.8).
 pub fn end(out: &mut Vec<u8>, channel: Channel, end: &End<'_>) {
     amqp(out, channel, 0x17, |list| {
-        list.field(|out| optional_error(out, end.error.as_ref()));
+        list.optional(end.error, |out, error| error.write(out));
     });
 }
 
 /// Appends a close, on channel 0 (AMQP 1.0 §2.7.9).
 pub fn close(out: &mut Vec<u8>, close: &Close<'_>) {
     amqp(out, Channel(0), 0x18, |list| {
-        list.field(|out| optional_error(out, close.error.as_ref()));
+        list.optional(close.error, |out, error| error.write(out));
     });
 }
 
@@ -176,8 +175,8 @@ pub fn sasl_init(
 ) {
     frame(out, FrameType::Sasl, Channel(0), 0x41, |list| {
         list.field(|out| symbol(out, mechanism))
-            .field(|out| optional_binary(out, initial_response))
-            .field(|out| optional_string(out, hostname));
+            .optional(initial_response, binary)
+            .optional(hostname, string);
     });
 }
 
@@ -231,24 +230,6 @@ fn write_size(out: &mut [u8], at: usize, further: usize) {
     let size = (out.len() - at + further) as u32;
     if let Some(field) = out.get_mut(at..at + 4) {
         field.copy_from_slice(&size.to_be_bytes());
-    }
-}
-
-fn optional_string(out: &mut Vec<u8>, text: Option<&str>) {
-    if let Some(text) = text {
-        string(out, text);
-    }
-}
-
-fn optional_binary(out: &mut Vec<u8>, bytes: Option<&[u8]>) {
-    if let Some(bytes) = bytes {
-        binary(out, bytes);
-    }
-}
-
-fn optional_error(out: &mut Vec<u8>, error: Option<&AmqpError<'_>>) {
-    if let Some(error) = error {
-        error.write(out);
     }
 }
 

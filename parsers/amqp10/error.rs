@@ -65,11 +65,7 @@ impl<'a> AmqpError<'a> {
     pub(super) fn write(&self, out: &mut Vec<u8>) {
         ListWriter::described(out, 0x1D, |list| {
             list.field(|out| scalar::symbol(out, self.condition))
-                .field(|out| {
-                    if let Some(text) = self.description {
-                        scalar::string(out, text);
-                    }
-                })
+                .optional(self.description, scalar::string)
                 .field(|out| self.write_info(out));
         });
     }

@@ -20,7 +20,7 @@ pub(super) type Field<'a, T> = IResult<&'a [u8], T, Offence<'a>>;
 #[derive(Debug)]
 pub(super) struct Offence<'a> {
     rest: &'a [u8],
-    pub(super) what: Fault,
+    what: Fault,
 }
 
 impl<'a> Offence<'a> {

@@ -55,7 +55,7 @@ impl<'a> Mechanism<'a> {
 /// is used instead. `None` if there is no readable name.
 pub fn identity<'a>(mechanism: Mechanism<'_>, message: &'a [u8]) -> Option<Cow<'a, str>> {
     let name = match mechanism {
-        Mechanism::Plain => Cow::Borrowed(plain(message)?),
+        Mechanism::Plain => Cow::Borrowed(plain_name(message)?),
         Mechanism::External => Cow::Borrowed(std::str::from_utf8(message).ok()?),
         Mechanism::Scram(_) => scram(message)?,
         Mechanism::Anonymous | Mechanism::MayAddSecurityLayer(_) | Mechanism::Other(_) => {
@@ -77,12 +77,14 @@ pub fn authorization_identity(mechanism: Mechanism<'_>, message: &[u8]) -> Optio
     (!name.is_empty()).then(|| name.into_owned())
 }
 
+/// Reads the name in a message of PLAIN, which both versions of AMQP use.
+///
 /// ```text
 /// +---------+------+---------+------+----------+
 /// | authzid | 0x00 | authcid | 0x00 | password |   RFC 4616 §2
 /// +---------+------+---------+------+----------+
 /// ```
-fn plain(message: &[u8]) -> Option<&str> {
+pub(crate) fn plain_name(message: &[u8]) -> Option<&str> {
     let mut parts = message.splitn(3, |&byte| byte == 0);
     let _authzid = parts.next()?;
     let authcid = parts.next()?;

@@ -137,13 +137,21 @@ impl ListWriter<'_> {
         self
     }
 
+    /// Appends a value that `write` encodes, or null.
+    pub(super) fn optional<T>(
+        &mut self,
+        value: Option<T>,
+        write: impl FnOnce(&mut Vec<u8>, T),
+    ) -> &mut Self {
+        match value {
+            Some(value) => self.field(|out| write(out, value)),
+            None => self.null(),
+        }
+    }
+
     /// Appends an encoded value, or null.
     pub(super) fn value(&mut self, bytes: Option<impl AsRef<[u8]>>) -> &mut Self {
-        self.field(|out| {
-            if let Some(bytes) = bytes {
-                out.extend_from_slice(bytes.as_ref());
-            }
-        })
+        self.optional(bytes, |out, bytes| out.extend_from_slice(bytes.as_ref()))
     }
 
     /// Appends a null.

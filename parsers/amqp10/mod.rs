@@ -18,7 +18,7 @@ mod fault;
 mod fields;
 pub(crate) mod flow;
 mod frame_header;
-mod identity;
+pub(crate) mod identity;
 mod list;
 pub(crate) mod message;
 mod patch;

@@ -1,9 +1,9 @@
 //! The other addresses that a broker names to a client: for a failover, or in a redirect.
 
 use super::annotations::{text_in, value_in};
-use super::connection::properties;
+use super::connection::OPEN_PROPERTIES;
 use super::descriptor::Descriptor;
-use super::fields::{Field, any, optional, text};
+use super::fields::{any, optional, text};
 use super::list::{described_list, fields_of};
 use super::performative::Performative;
 
@@ -11,8 +11,8 @@ use super::performative::Performative;
 pub fn other_addresses(body: &Performative<'_>) -> Vec<String> {
     let addresses = match body.descriptor {
         Descriptor::Open => failover_list(body),
-        Descriptor::Detach => redirect(body, detach_error),
-        Descriptor::Close => redirect(body, |fields| optional(any)(fields)),
+        Descriptor::Detach => body.field(DETACH_ERROR).and_then(redirect),
+        Descriptor::Close => body.field(CLOSE_ERROR).and_then(redirect),
         _ => None,
     };
     addresses.unwrap_or_default()
@@ -20,7 +20,7 @@ pub fn other_addresses(body: &Performative<'_>) -> Vec<String> {
 
 /// The property that Qpid JMS reads: a list of maps like those of a redirect.
 fn failover_list(open: &Performative<'_>) -> Option<Vec<String>> {
-    let properties = open.read(Descriptor::Open, properties).ok()??;
+    let properties = open.field(OPEN_PROPERTIES)?;
     let mut rest = fields_of(value_in(properties, "failover-server-list")?).ok()?;
     let servers = std::iter::from_fn(|| {
         let server;
@@ -31,22 +31,13 @@ fn failover_list(open: &Performative<'_>) -> Option<Vec<String>> {
 }
 
 /// The address in the info of `amqp:connection:redirect` or `amqp:link:redirect` (AMQP 1.0 §2.8.16, §2.8.18).
-fn redirect(
-    body: &Performative<'_>,
-    error: fn(&[u8]) -> Field<'_, Option<&[u8]>>,
-) -> Option<Vec<String>> {
-    let (_, fields) = described_list(body.read(body.descriptor, error).ok()??).ok()??;
+fn redirect(error: &[u8]) -> Option<Vec<String>> {
+    let (_, fields) = described_list(error).ok()??;
     let (rest, condition) = text(fields).ok()?;
     let (rest, _description) = optional(any)(rest).ok()?;
     let (_, info) = any(rest).ok()?;
     let is_redirect = matches!(condition, "amqp:connection:redirect" | "amqp:link:redirect");
     Some(vec![address(info).filter(|_| is_redirect)?])
-}
-
-fn detach_error(fields: &[u8]) -> Field<'_, Option<&[u8]>> {
-    let (rest, _handle) = optional(any)(fields)?;
-    let (rest, _closed) = optional(any)(rest)?;
-    optional(any)(rest)
 }
 
 fn address(map: &[u8]) -> Option<String> {
@@ -72,3 +63,7 @@ fn port(value: &[u8]) -> Option<u32> {
 }
 
 const MAX_ADDRESSES: usize = 16;
+/// The index of the field `error` in a detach (AMQP 1.0 §2.7.7).
+const DETACH_ERROR: usize = 2;
+/// The index of the field `error` in a close (AMQP 1.0 §2.7.9).
+const CLOSE_ERROR: usize = 0;

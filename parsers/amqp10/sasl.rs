@@ -108,20 +108,12 @@ impl<'a> SaslMechanisms<'a> {
             [0xF0, _, _, _, _, _, _, _, _, constructor, rest @ ..] => (*constructor, rest),
             _ => (0, &[][..]),
         };
-        match constructor {
-            0xA3 => Self {
-                rest,
-                length_len: 1,
-            },
-            0xB3 => Self {
-                rest,
-                length_len: 4,
-            },
-            _ => Self {
-                rest: &[],
-                length_len: 1,
-            },
-        }
+        let (length_len, rest) = match constructor {
+            0xA3 => (1, rest),
+            0xB3 => (4, rest),
+            _ => (1, &[][..]),
+        };
+        Self { rest, length_len }
     }
 }
 

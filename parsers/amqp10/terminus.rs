@@ -2,8 +2,8 @@
 
 use super::descriptor::described;
 use super::fault::Fault;
-use super::fields::{Field, any, boolean, optional, text};
-use super::list::{ListWriter, described_list};
+use super::fields::{Field, any, boolean, finish, optional, text};
+use super::list::{ListWriter, fields_of};
 use super::scalar;
 
 /// A source or a target (AMQP 1.0 §2.6.3, §3.5.3, §3.5.4, §4.5.1).
@@ -36,18 +36,13 @@ impl<'a> Terminus<'a> {
     /// Reads a terminus from its complete encoding.
     pub(super) fn read(raw: &'a [u8]) -> Result<Self, Fault> {
         match described(raw) {
-            Ok(Some((0x28 | 0x29, _))) => {}
-            Ok(Some((0x30, _))) => return Ok(Self::Coordinator),
-            Ok(_) | Err(Fault::NotDescribed) => return Ok(Self::Other),
-            Err(what) => return Err(what),
-        }
-        match described_list(raw)? {
-            Some((_, fields)) => match node(fields) {
-                Ok((_, node)) => Ok(node),
-                Err(nom::Err::Error(offence) | nom::Err::Failure(offence)) => Err(offence.what),
-                Err(nom::Err::Incomplete(_)) => Err(Fault::ValueBeyondEnd),
-            },
-            None => Ok(Self::Other),
+            Ok(Some((0x28 | 0x29, list))) => {
+                let fields = fields_of(list)?;
+                finish(fields.len(), node(fields)).map_err(|fault| fault.what)
+            }
+            Ok(Some((0x30, _))) => Ok(Self::Coordinator),
+            Ok(_) | Err(Fault::NotDescribed) => Ok(Self::Other),
+            Err(what) => Err(what),
         }
     }
 
@@ -58,15 +53,11 @@ impl<'a> Terminus<'a> {
             Self::Null | Self::Other => {}
             Self::Coordinator => ListWriter::described(out, 0x30, |_| {}),
             Self::Node { address, dynamic } => ListWriter::described(out, node, |list| {
-                list.field(|out| {
-                    if let Some(address) = address {
-                        scalar::string(out, address);
-                    }
-                })
-                .null() // durable
-                .null() // expiry-policy
-                .null() // timeout
-                .value(dynamic.then(|| scalar::boolean(true)));
+                list.optional(address, scalar::string)
+                    .null() // durable
+                    .null() // expiry-policy
+                    .null() // timeout
+                    .value(dynamic.then(|| scalar::boolean(true)));
             }),
         }
     }
