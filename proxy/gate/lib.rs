@@ -51,6 +51,7 @@ mod compat;
 pub mod contract;
 mod flags;
 mod guard;
+mod hash;
 pub mod policy;
 pub mod protocols;
 mod quirks;

@@ -1,6 +1,6 @@
 //! The commands with which a shutdown ends a connection, and the status on which they depend.
 
-use std::hash::{DefaultHasher, Hash, Hasher};
+use crate::hash::hash_of;
 
 /// A step of sizegate's shutdown.
 ///
@@ -72,8 +72,6 @@ pub struct QueueId(u64);
 
 impl QueueId {
     pub(crate) fn new(vhost: Option<&str>, queue: &[u8]) -> Self {
-        let mut hasher = DefaultHasher::new();
-        (vhost, queue).hash(&mut hasher);
-        Self(hasher.finish())
+        Self(hash_of((vhost, queue)))
     }
 }

@@ -77,7 +77,7 @@ impl Settings {
         next.policy
             .inherit_usage(&self.replacement().as_deref().unwrap_or(self).policy);
         let latest = &self.version.latest;
-        let mut settings = latest.lock();
+        let mut settings = lock(&latest.settings);
         let number = latest.number.load(Acquire) + 1;
         *settings = Some(Arc::new(Self {
             amqp091: Arc::clone(&self.amqp091),
@@ -97,18 +97,12 @@ impl Settings {
         if latest.number.load(Acquire) == *number {
             return None;
         }
-        latest.lock().clone()
+        lock(&latest.settings).clone()
     }
 
     /// The clients that have shown that they mishandle an advertised limit.
     pub(crate) fn unadvertised(&self) -> &UnadvertisedClients {
         &self.version.latest.unadvertised
-    }
-}
-
-impl LatestSettings {
-    fn lock(&self) -> MutexGuard<'_, Option<Arc<Settings>>> {
-        self.settings.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -124,7 +118,7 @@ impl SharedSettings {
 
     /// The settings in force.
     pub fn current(&self) -> Arc<Settings> {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = lock(&self.0);
         if let Some(next) = known.replacement() {
             *known = next;
         }
@@ -164,4 +158,9 @@ pub struct Opening<'a> {
     pub server_name: Option<&'a str>,
     /// The subject of the client's certificate in the form of RFC 4514, if the client has one.
     pub subject: Option<&'a str>,
+}
+
+/// The locked values are consistent even after a panic elsewhere.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

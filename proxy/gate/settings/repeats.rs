@@ -7,10 +7,11 @@
 //! publish or a pause ends both counts.
 
 use std::collections::VecDeque;
-use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::Instant;
 
+use super::lock;
+use crate::hash::hash_of;
 use crate::policy::Identity;
 
 /// The last refused publish of each client with confirms, and how often it was repeated.
@@ -58,9 +59,7 @@ pub(crate) struct Attempt<'a> {
 impl PublisherKey {
     /// The client with these names.
     pub(crate) fn of(who: &Identity<'_>) -> Self {
-        let mut hasher = DefaultHasher::new();
-        (who.peer, who.vhost, who.user, who.client).hash(&mut hasher);
-        Self(hasher.finish())
+        Self(hash_of((who.peer, who.vhost, who.user, who.client)))
     }
 }
 
@@ -72,7 +71,7 @@ impl Repeats {
 
     /// Records a publish that is nacked.
     pub(crate) fn note(&self, attempt: Attempt<'_>) {
-        let mut clients = self.lock();
+        let mut clients = lock(&self.clients);
         let known = clients.iter().position(|it| it.client == attempt.client);
         let last = known.and_then(|known| clients.remove(known));
         let repeat = match last {
@@ -96,14 +95,17 @@ impl Repeats {
 
     /// Whether a publish over the limit is part of a loop.
     pub(crate) fn is_loop(&self, attempt: Attempt<'_>) -> bool {
-        let clients = self.lock();
+        let clients = lock(&self.clients);
         let last = clients.iter().find(|it| it.client == attempt.client);
         last.is_some_and(|last| last.count >= Self::MOST && last.is_repeated_by(attempt))
     }
 
     /// Records the time of a client's last refusal, and when its count ends.
     pub(crate) fn renew(&self, client: PublisherKey, now: Instant, expires: Instant) {
-        if let Some(last) = self.lock().iter_mut().find(|it| it.client == client) {
+        if let Some(last) = lock(&self.clients)
+            .iter_mut()
+            .find(|it| it.client == client)
+        {
             // An idle connection did not know the time when it counted the refusal.
             if last.has_expired(now) {
                 last.count = 1;
@@ -113,11 +115,7 @@ impl Repeats {
     }
 
     pub(crate) fn forget(&self, client: PublisherKey) {
-        self.lock().retain(|it| it.client != client);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, VecDeque<Repeat>> {
-        self.clients.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.clients).retain(|it| it.client != client);
     }
 }
 
@@ -157,6 +155,6 @@ mod tests {
         assert!(repeats.is_loop(attempt(0)));
         repeats.note(attempt(256));
         assert!(!repeats.is_loop(attempt(0)));
-        assert_eq!(repeats.lock().len(), 256);
+        assert_eq!(lock(&repeats.clients).len(), 256);
     }
 }

@@ -3,9 +3,10 @@
 //! Only a client that has chosen its own id is remembered. Any other would stand for all clients without an id.
 
 use std::collections::VecDeque;
-use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
+use super::lock;
+use crate::hash::hash_of;
 use crate::policy::Identity;
 
 /// Hashes of their names, the latest at the back. At most [`MAX_CLIENTS`].
@@ -18,7 +19,7 @@ impl UnadvertisedClients {
         let Some(key) = key(who) else {
             return false;
         };
-        let mut clients = self.lock();
+        let mut clients = lock(&self.0);
         if clients.len() == MAX_CLIENTS {
             clients.pop_front();
         }
@@ -27,20 +28,14 @@ impl UnadvertisedClients {
     }
 
     pub(crate) fn contains(&self, who: &Identity<'_>) -> bool {
-        let clients = self.lock();
+        let clients = lock(&self.0);
         !clients.is_empty() && key(who).is_some_and(|key| clients.contains(&key))
-    }
-
-    fn lock(&self) -> MutexGuard<'_, VecDeque<u64>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// The IP address is no part of the key, because the client may reconnect from another one.
 fn key(who: &Identity<'_>) -> Option<u64> {
-    let mut hasher = DefaultHasher::new();
-    (who.vhost, who.user, who.client?).hash(&mut hasher);
-    Some(hasher.finish())
+    Some(hash_of((who.vhost, who.user, who.client?)))
 }
 
 /// They take 128 KiB. A forgotten client is disconnected once more, and is then remembered again.

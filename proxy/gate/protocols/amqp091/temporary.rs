@@ -3,9 +3,9 @@
 //! An early end in a shutdown could delete such a queue with its open deliveries, so their consumer may finish them
 //! first. A queue that is not known to be temporary counts as lasting.
 
-use std::hash::{DefaultHasher, Hasher};
-
 use parsers::internal::TemporaryQueue;
+
+use crate::hash::hash_of;
 
 /// What becomes of a queue's open deliveries when their consumer ends. A later kind keeps them more surely.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -80,7 +80,7 @@ impl TemporaryQueues {
             return QueueKind::Lasting;
         }
 
-        let wanted = hash(name);
+        let wanted = hash_of(name);
         let found = self.0.iter().rfind(|(known, _)| *known == wanted);
         found.map_or(QueueKind::Lasting, |(_, kind)| *kind)
     }
@@ -89,7 +89,7 @@ impl TemporaryQueues {
         if self.0.len() == MAX_QUEUES {
             self.0.remove(0);
         }
-        self.0.push((hash(name), kind));
+        self.0.push((hash_of(name), kind));
     }
 }
 
@@ -108,12 +108,6 @@ impl ChannelQueues {
     pub(super) fn has_consumed(&self, least: QueueKind) -> bool {
         self.consumed.is_some_and(|kind| kind >= least)
     }
-}
-
-fn hash(name: &[u8]) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    hasher.write(name);
-    hasher.finish()
 }
 
 /// A name is needed only from its declare to its consume.

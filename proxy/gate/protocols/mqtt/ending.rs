@@ -1,13 +1,12 @@
 //! How a connection ends, and with which reason code.
 
-use std::hash::{DefaultHasher, Hash, Hasher};
-
 use super::codes::{MALFORMED_PACKET, NOT_AUTHORIZED, PACKET_TOO_LARGE};
 use super::connection::{Connection, PendingClose};
 use super::refuse::Answer;
 use super::{Fault, Halt, Stage};
 use crate::contract::{Credentials, Ending, Reason, ShutdownCommand, Side};
 use crate::guard::{Breach, size_exceeded};
+use crate::hash::hash_of;
 use crate::walk::{EndHandler, FrameHandler};
 
 impl EndHandler for Connection {
@@ -59,9 +58,7 @@ impl EndHandler for Connection {
 
         let mut hash = password.unwrap_or(0);
         if let Some(subject) = self.guard.subject() {
-            let mut hasher = DefaultHasher::new();
-            (hash, subject).hash(&mut hasher);
-            hash = hasher.finish() as u32;
+            hash = hash_of((hash, subject)) as u32;
         }
         Some(Credentials {
             hash,

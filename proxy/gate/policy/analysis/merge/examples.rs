@@ -9,9 +9,9 @@
 //! in all patterns. Each function returns `None` if the patterns have too many combinations.
 
 use std::collections::{BTreeSet, HashSet, VecDeque};
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use super::automaton::{Automaton, Positions};
+use crate::hash::hash_of;
 use crate::policy::AddressSyntax;
 use crate::policy::pattern::address_map::{PatternSyntax, translations};
 use crate::policy::pattern::{AddressPattern, Glob, Pattern, VhostPattern, destination};
@@ -150,6 +150,7 @@ fn search(readers: &[Reader<'_>]) -> Option<Vec<String>> {
     let start = Vec::from_iter(readers.iter().map(|it| it.patterns.read(it.prefix)));
     let mut open = Queue::default();
     open.push(String::new(), start)?;
+    // Hashes stand for positions that are only compared, which saves most of the memory.
     let (mut visited, mut combinations) = (HashSet::new(), HashSet::new());
     let (mut examples, mut steps_left) = (Vec::new(), MAX_STEPS);
     while let Some((name, state)) = open.pop() {
@@ -162,7 +163,7 @@ fn search(readers: &[Reader<'_>]) -> Option<Vec<String>> {
         for next in next_characters(expected.collect()) {
             steps_left = steps_left.checked_sub(state.iter().map(Vec::len).sum())?;
             let state = Vec::from_iter(readings().map(|(reader, at)| reader.step(at, next)));
-            if !visited.insert(fingerprint(&state)) {
+            if !visited.insert(hash_of(&state)) {
                 continue;
             }
             if visited.len() > MAX_STATES {
@@ -171,7 +172,7 @@ fn search(readers: &[Reader<'_>]) -> Option<Vec<String>> {
             let name = format!("{name}{next}");
             let ends = readers.iter().zip(&state);
             let ends = ends.map(|(reader, at)| reader.patterns.matching(at));
-            if combinations.insert(fingerprint(&Vec::from_iter(ends))) {
+            if combinations.insert(hash_of(Vec::from_iter(ends))) {
                 examples.push(name.clone());
             }
             open.push(name, state)?;
@@ -180,11 +181,6 @@ fn search(readers: &[Reader<'_>]) -> Option<Vec<String>> {
     let filled = Vec::from_iter(examples.iter().map(|it| without_empty_words(it)));
     let (all, mut known) = (filled.into_iter().chain(examples), HashSet::new());
     Some(all.filter(|it| known.insert(it.clone())).collect())
-}
-
-/// Stands for positions that are only compared, which saves most of the memory. It is the same in each run.
-fn fingerprint(positions: &[Positions]) -> u64 {
-    BuildHasherDefault::<DefaultHasher>::new().hash_one(positions)
 }
 
 /// One character that no pattern expects, the expected ones, and the separators.
