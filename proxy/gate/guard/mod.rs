@@ -224,7 +224,7 @@ impl Guard {
         let policy = &self.settings.policy;
         let mut limits = self.names.limits(policy, self.grammar.addresses);
         if self.broker == BrokerKind::RabbitMq {
-            limits = limits.for_rabbitmq();
+            limits.set_rabbitmq();
         }
         self.limits = Some(limits);
         self.refuses = PerSide {

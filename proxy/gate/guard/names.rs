@@ -178,12 +178,12 @@ impl Names {
         let mut names = self.all(syntax);
         let mut limits = policy.identify(&names.own, syntax);
         if self.is_unverified {
-            limits = limits.with_unverified_user();
+            limits.set_unverified_user();
         }
         // The operator takes the id from the log, which also shows one that the broker has assigned.
         names.own.client = self.client.as_deref();
         if policy.is_debugged(&names) {
-            limits = limits.debugged();
+            limits.set_debugged();
         }
         names.others.iter().fold(limits, Limits::or_known_as)
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::management::ManagementNodes;
 use super::size_rules::{ApplicableRules, SizeRules};
-use crate::policy::matcher::clients::{KnownClient, Labels, Reading};
+use crate::policy::matcher::clients::{Labels, Reading};
 use crate::policy::matcher::rule_set::RuleId;
 use crate::policy::rules::subject::Both;
 use crate::policy::{AddressSyntax, Direction, Identity, Limit, Mode, Policy, Verdict};
@@ -42,20 +42,13 @@ impl Limits {
     ) -> Self {
         let client = policy.clients.know(policy.reading(who, syntax));
         Self {
-            has_client_id: who.client.is_some(),
-            ..Self::of(policy, &client, syntax)
-        }
-    }
-
-    fn of(policy: &Arc<Policy>, client: &KnownClient<'_>, syntax: AddressSyntax) -> Self {
-        Self {
             policy: Arc::clone(policy),
             syntax,
-            applicable: Both::new(|it| policy.sizes.get(it).applicable_to(client, syntax)),
+            applicable: Both::new(|it| policy.sizes.get(it).applicable_to(&client, syntax)),
             others: Box::default(),
             labels: client.labels(),
             has_unverified_user: false,
-            has_client_id: false,
+            has_client_id: who.client.is_some(),
             is_debugged: false,
             management_nodes: ManagementNodes::OfAnyBroker,
         }
@@ -65,7 +58,7 @@ impl Limits {
     /// message, the smallest of the limits applies.
     pub fn or_known_as(mut self, who: &Identity<'_>) -> Self {
         let client = self.policy.clients.know(Reading::complete(*who));
-        let other = Self::of(&self.policy, &client, self.syntax).applicable;
+        let other = Both::new(|it| self.sizes(it).applicable_to(&client, self.syntax));
         let lower = |own: &mut ApplicableRules, other: &ApplicableRules| {
             own.floor = own.floor.min(other.floor)
         };
@@ -75,18 +68,12 @@ impl Limits {
         self
     }
 
-    pub(crate) fn with_unverified_user(self) -> Self {
-        Self {
-            has_unverified_user: true,
-            ..self
-        }
+    pub(crate) fn set_unverified_user(&mut self) {
+        self.has_unverified_user = true;
     }
 
-    pub(crate) fn debugged(self) -> Self {
-        Self {
-            is_debugged: true,
-            ..self
-        }
+    pub(crate) fn set_debugged(&mut self) {
+        self.is_debugged = true;
     }
 
     /// Whether each message of the client is to be logged.
@@ -95,12 +82,9 @@ impl Limits {
         self.is_debugged
     }
 
-    /// These limits in front of RabbitMQ, which has only one management address.
-    pub(crate) fn for_rabbitmq(self) -> Self {
-        Self {
-            management_nodes: ManagementNodes::OfRabbitMq,
-            ..self
-        }
+    /// Notes that the broker is RabbitMQ, which has only one management address.
+    pub(crate) fn set_rabbitmq(&mut self) {
+        self.management_nodes = ManagementNodes::OfRabbitMq;
     }
 
     /// Whether a rule for the user name of the client can only lower its limits.

@@ -62,11 +62,7 @@ impl SizeRules {
         let ceiling = |position| self.limit(table.rule(position)).ceiling();
         let mut scopes = self.set.scopes_of(client);
         let everywhere = table.first_everywhere(&scopes);
-        let earlier = |scope| {
-            table
-                .with_address(scope)
-                .take_while(|position| *position < everywhere)
-        };
+        let earlier = |scope| table.with_address(scope, everywhere);
         scopes.retain(|&scope| earlier(scope).next().is_some());
 
         let mut floor = ceiling(everywhere);
@@ -107,11 +103,7 @@ impl SizeRules {
         syntax: AddressSyntax,
     ) -> impl Iterator<Item = &'a Limit> {
         let (table, everywhere) = (self.set.table(syntax), applicable.everywhere);
-        let earlier = move |&scope| {
-            table
-                .with_address(scope)
-                .take_while(move |it| *it < everywhere)
-        };
+        let earlier = move |&scope| table.with_address(scope, everywhere);
         let positions = applicable
             .scopes
             .iter()

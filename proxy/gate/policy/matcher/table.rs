@@ -116,10 +116,15 @@ impl RuleTable {
         first
     }
 
-    /// The rules of a scope that have an address, in their order.
-    pub(in crate::policy) fn with_address(&self, scope: ScopeId) -> impl Iterator<Item = Position> {
+    /// The rules of a scope that have an address and come before `end`, in their order.
+    pub(in crate::policy) fn with_address(
+        &self,
+        scope: ScopeId,
+        end: Position,
+    ) -> impl Iterator<Item = Position> {
         let rules = with_key(&self.addresses, scope, |it| it.0);
-        rules.iter().map(|&(_, position)| position)
+        let positions = rules.iter().map(|&(_, position)| position);
+        positions.take_while(move |position| *position < end)
     }
 
     /// The most patterns that a search in one scope looks at.

@@ -31,14 +31,6 @@ pub struct Question<'a> {
 }
 
 impl Question<'_> {
-    fn names(&self) -> ClientNames<'_> {
-        ClientNames {
-            own: self.who,
-            others: Vec::from_iter(self.known_as),
-            syntax: self.syntax,
-        }
-    }
-
     /// Why each rule but the chosen one does not apply. Those that match come first.
     fn reasons<'a, R: AnyRule>(
         &self,
@@ -216,7 +208,11 @@ pub fn explain_action<'a>(
     policy: &'a Policy,
     question: &Question<'_>,
 ) -> Option<Choice<'a, ClientRule<OnOversize>>> {
-    let chosen = policy.action_rule(&question.names());
+    let chosen = policy.action_rule(&ClientNames {
+        own: question.who,
+        others: Vec::from_iter(question.known_as),
+        syntax: question.syntax,
+    });
     let own = policy.reading(&question.who, question.syntax);
     Some(choice(policy.actions.as_ref()?, chosen, own, question))
 }

@@ -1,25 +1,25 @@
 //! The table of limits that `--check` prints.
 
-use std::collections::HashMap;
 use std::fmt::Write;
 
+use crate::policy::analysis::overlap::extent::Members;
 use crate::policy::matcher::precedence::Precedence;
 use crate::policy::matcher::rule_set::with_ids;
 use crate::policy::pattern::Fit;
 use crate::policy::pattern::Pattern;
 use crate::policy::rules::rule::{AnyRule, Rule, Selector};
-use crate::policy::{Direction, GroupName, Limit, PolicySpec};
+use crate::policy::{Direction, Limit, PolicySpec};
 
 impl PolicySpec {
     /// All limits in order of precedence: one line for each rule, then the defaults.
     pub fn listing(&self) -> String {
-        columns(&self.rows())
-    }
+        // A group counts as the most specific entry in its user list.
+        let members = Members::new(&self.groups);
+        let member = |rule: &Rule| {
+            let users = members.of(rule.group()?);
+            users.map(|user| Fit::of(user.wildcard())).max()
+        };
 
-    /// The cells of the table, including the header.
-    fn rows(&self) -> Vec<[String; 4]> {
-        let members = self.members();
-        let member = |rule: &Rule| members.get(rule.group()?).copied().flatten();
         let mut rows = vec![["DIRECTION", "LIMIT", "RANK", "RULE"].map(str::to_owned)];
         for direction in Direction::ALL {
             let precedence =
@@ -32,22 +32,7 @@ impl PolicySpec {
         }
         rows.push(row(Direction::ToBroker, &self.send, &[]));
         rows.push(row(Direction::ToClient, &self.receive, &[]));
-        rows
-    }
-
-    /// The most specific entry in the user list of each group.
-    fn members(&self) -> HashMap<&GroupName, Option<Fit>> {
-        let mut members = HashMap::new();
-        for group in &self.groups {
-            let best = members.entry(&group.name).or_insert(None);
-            *best = group
-                .users
-                .iter()
-                .map(|user| Fit::of(user.wildcard()))
-                .chain(*best)
-                .max();
-        }
-        members
+        columns(&rows)
     }
 }
 

@@ -374,7 +374,7 @@ impl<'a> Members<'a> {
         group_of(selectors).filter(|group| self.0.contains_key(group))
     }
 
-    fn of(&self, group: &GroupName) -> impl Iterator<Item = &'a Glob> {
+    pub(in crate::policy) fn of(&self, group: &GroupName) -> impl Iterator<Item = &'a Glob> {
         self.0.get(group).into_iter().flatten().copied()
     }
 }

@@ -11,7 +11,7 @@
 //! With its keepers, the new rule applies only to messages that had no rule before.
 
 use super::extent::{Extent, Members};
-use super::list::{ListEntry, cover, rivals};
+use super::list::{ListEntry, cover, may_precede};
 use crate::policy::matcher::clients::DEFAULT_VHOST;
 use crate::policy::matcher::rule_set::{RuleId, with_ids};
 use crate::policy::pattern::Pattern;
@@ -160,7 +160,8 @@ impl<'a> KeeperSearch<'a> {
         keepers: &mut Vec<(Extent<'a>, &'s ListEntry<'a>)>,
     ) -> Option<()> {
         // With the same precedence, a rule in force comes first.
-        let outranked = rivals(&self.entries, kept).filter(|rival| added.best < rival.extent.worst);
+        let rivals = self.entries.iter().filter(|it| may_precede(it, kept));
+        let outranked = rivals.filter(|rival| added.best < rival.extent.worst);
         for rival in outranked {
             if kept.is_some_and(|kept| keep_their_order(rival, kept, added)) {
                 continue;

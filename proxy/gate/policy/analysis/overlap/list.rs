@@ -57,14 +57,6 @@ pub(in crate::policy) fn most_permitted(
     first.map(|(it, _)| it.ceiling()).max()
 }
 
-/// The rules that may come before a cover.
-pub(super) fn rivals<'l, 'a>(
-    list: &'l [ListEntry<'a>],
-    cover: Option<&ListEntry<'_>>,
-) -> impl Iterator<Item = &'l ListEntry<'a>> {
-    list.iter().filter(move |it| may_precede(it, cover))
-}
-
 /// Whether a rule may come before a cover. All rules come before the default.
 pub(in crate::policy) fn may_precede(rule: &ListEntry<'_>, cover: Option<&ListEntry<'_>>) -> bool {
     cover.is_none_or(|cover| {
