@@ -47,6 +47,10 @@ impl Channels {
             .map(|(channel, entry)| (*channel, &entry.state))
     }
 
+    pub(super) fn states(&self) -> impl Iterator<Item = &ChannelState> {
+        self.entries.values().map(|entry| &entry.state)
+    }
+
     /// Adds a new channel, in place of one with that number. `None` if the table is full.
     pub(super) fn open(&mut self, channel: Channel) -> Option<&mut ChannelState> {
         self.remove(channel);

@@ -87,7 +87,7 @@ impl EndHandler for Connection {
     }
 
     fn consumer_status(&self) -> ConsumerStatus {
-        let states = || self.channels.iter().map(|(_, state)| state);
+        let states = || self.channels.states();
         let is_jobless = matches!(&self.close, Close::Held(held) if !held.has_jobs());
         ConsumerStatus {
             has_open_jobs: !self.guard.is_unread() && states().any(|state| state.has_open_jobs()),
@@ -102,7 +102,7 @@ impl EndHandler for Connection {
 
     fn consumed_queues(&self) -> ConsumedQueues {
         let mut queues = ConsumedQueues::default();
-        for (_, state) in self.channels.iter() {
+        for state in self.channels.states() {
             state.consumers.list_queues(&mut queues);
         }
         queues
@@ -148,11 +148,7 @@ impl Connection {
     }
 
     fn awaits_broker(&self) -> bool {
-        !self.is_accepted()
-            || self
-                .channels
-                .iter()
-                .any(|(_, state)| state.has_unconfirmed())
+        !self.is_accepted() || self.channels.states().any(|state| state.has_unconfirmed())
     }
 
     /// Ends the connection if its pending close has nothing left to wait for.
@@ -242,8 +238,8 @@ impl Connection {
         }
         self.had_confirms |= self
             .channels
-            .iter()
-            .any(|(_, state)| matches!(state.mode, ChannelMode::Confirm(_)));
+            .states()
+            .any(|state| matches!(state.mode, ChannelMode::Confirm(_)));
         std::mem::take(&mut self.channels)
     }
 

@@ -30,7 +30,7 @@ pub(super) struct HeldClose {
 impl HeldClose {
     /// Whether the broker may count a delivery as open. An acknowledgement in a transaction can be undone.
     pub(super) fn has_jobs(&self) -> bool {
-        self.channels.iter().any(|(_, state)| {
+        self.channels.states().any(|state| {
             !state.jobs.is_empty()
                 || state.consumers.is_polling()
                 || matches!(state.mode, ChannelMode::Tx(_))
@@ -40,9 +40,9 @@ impl HeldClose {
 
 impl Connection {
     pub(super) fn is_worker(&self) -> bool {
-        let mut channels = self.channels.iter();
+        let mut channels = self.channels.states();
         let holds_jobs = !self.guard.is_unread()
-            && channels.any(|(_, state)| state.has_open_jobs() && state.queues.may_last());
+            && channels.any(|state| state.has_open_jobs() && state.queues.may_last());
         let expects_jobs = !self.close.has_ended()
             && self.knows_consumers()
             && any_open(&self.channels, Consumers::expect_jobs);
@@ -79,8 +79,8 @@ impl Connection {
 
         // A mere subscriber would lose its skipped events. A worker's are skipped with its jobs, because they would
         // keep it connected while it holds those jobs back.
-        let mut channels = self.channels.iter();
-        let works = channels.any(|(_, state)| state.queues.has_consumed(least));
+        let mut channels = self.channels.states();
+        let works = channels.any(|state| state.queues.has_consumed(least));
         // Without its consumers, a delivery without acknowledgements would pass for a job, and be lost.
         self.skips_jobs |=
             self.follows_consumers() && (works || self.guard.job_supply.is_withheld());
@@ -158,7 +158,7 @@ impl Connection {
         let is_stuck = |state: &ChannelState| {
             state.outbox.len(Side::Broker) > 0 || state.consumers.has_nameless()
         };
-        self.knows_consumers() && !self.channels.iter().any(|(_, state)| is_stuck(state))
+        self.knows_consumers() && !self.channels.states().any(is_stuck)
     }
 
     /// Reads a method of the broker while the close is held.
@@ -195,9 +195,9 @@ impl Connection {
 /// Whether something holds for the consumers of an open channel.
 fn any_open(channels: &Channels, holds: fn(&Consumers) -> bool) -> bool {
     let mut open = channels
-        .iter()
-        .filter(|(_, state)| state.close_state.is_open());
-    open.any(|(_, state)| holds(&state.consumers))
+        .states()
+        .filter(|state| state.close_state.is_open());
+    open.any(|state| holds(&state.consumers))
 }
 
 /// A basic.cancel for each consumer that has not been sent one. No method may follow the close of a channel.

@@ -1,7 +1,5 @@
 //! Chooses the outcome for a refused delivery, so that its sender does not send it again without end.
 
-use parsers::Parsed;
-use parsers::amqp10::annotations;
 use parsers::internal::annotation_text;
 
 use super::Halt;
@@ -55,20 +53,10 @@ fn has_returned(
     address: &str,
     ceiling: usize,
 ) -> Result<bool, Halt> {
-    let max_len = ceiling
-        .saturating_sub(incoming.transfer.payload_at)
-        .min(incoming.payload_len());
-    let payload = incoming.payload();
-    match annotations(payload.get(..max_len).unwrap_or(payload)) {
-        Ok(Parsed::Value(found)) => {
-            let origins = ARTEMIS_ORIGINS.map(|key| annotation_text(&found, key));
-            Ok(address
-                .split("::")
-                .any(|name| origins.contains(&Some(name))))
-        }
-        Ok(Parsed::NeedMore(len)) if len <= max_len => {
-            Err(Halt::NeedMore(incoming.transfer.payload_at + len))
-        }
-        Ok(Parsed::NeedMore(_)) | Err(_) => Ok(false),
-    }
+    let Some(found) = incoming.annotations(ceiling)? else {
+        return Ok(false);
+    };
+    let origins = ARTEMIS_ORIGINS.map(|key| annotation_text(&found, key));
+    let mut names = address.split("::");
+    Ok(names.any(|name| origins.contains(&Some(name))))
 }

@@ -1,7 +1,11 @@
 //! A received transfer, with its frame.
 
-use parsers::amqp10::{DeliveryState, FrameHeader, Transfer, delivery_state};
+use parsers::Parsed;
+use parsers::amqp10::{
+    Annotations, DeliveryState, FrameHeader, Transfer, annotations, delivery_state,
+};
 
+use super::Halt;
 use crate::contract::Side;
 
 /// A received transfer, with its frame.
@@ -27,6 +31,18 @@ impl<'a> IncomingTransfer<'a> {
     pub(super) fn payload(&self) -> &'a [u8] {
         let frame = self.input.get(..self.len()).unwrap_or(self.input);
         frame.get(self.transfer.payload_at..).unwrap_or_default()
+    }
+
+    /// The message's annotations; `None` if they cannot be read from the first `ceiling` bytes of this frame.
+    pub(super) fn annotations(&self, ceiling: usize) -> Result<Option<Annotations<'a>>, Halt> {
+        // Bytes beyond the ceiling are ignored, so that the result does not depend on how the stream was cut.
+        let (payload, payload_at) = (self.payload(), self.transfer.payload_at);
+        let max_len = self.payload_len().min(ceiling.saturating_sub(payload_at));
+        match annotations(payload.get(..max_len).unwrap_or(payload)) {
+            Ok(Parsed::Value(found)) => Ok(Some(found)),
+            Ok(Parsed::NeedMore(len)) if len <= max_len => Err(Halt::NeedMore(payload_at + len)),
+            Ok(Parsed::NeedMore(_)) | Err(_) => Ok(None),
+        }
     }
 
     /// Whether this is the last frame of the delivery. Brokers that ignore `aborted` wait for more

@@ -48,8 +48,7 @@ impl<T, const MAX: usize> Store<T, MAX> {
 
     /// The value, if there is exactly one.
     pub(super) fn only(&self) -> Option<&T> {
-        let first = (self.0.len() == 1).then(|| self.iter().next())?;
-        first.map(|(_, value)| value)
+        (self.0.len() == 1).then(|| self.values().next())?
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -58,6 +57,10 @@ impl<T, const MAX: usize> Store<T, MAX> {
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (Key<MAX>, &T)> {
         self.0.iter().map(|(index, value)| (Key(index), value))
+    }
+
+    pub(super) fn values(&self) -> impl Iterator<Item = &T> {
+        self.0.iter().map(|(_, value)| value)
     }
 
     pub(super) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {

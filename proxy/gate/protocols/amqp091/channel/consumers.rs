@@ -236,7 +236,7 @@ impl Consumers {
     ) -> Fill {
         let shared = self.shared_prefetch.add(transaction, delivered);
         match self.known.get_mut(tag).and_then(|it| it.prefetch.as_mut()) {
-            Some(own) => shared.and(own.add(transaction, delivered)),
+            Some(own) => shared.max(own.add(transaction, delivered)),
             None => shared,
         }
     }

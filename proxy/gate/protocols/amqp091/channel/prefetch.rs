@@ -21,15 +21,15 @@ pub(crate) enum Delivered {
     Refused,
 }
 
-/// The state of a prefetch after a delivery.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The state of a prefetch after a delivery. A consumer under two prefetches has the greater of their states.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Fill {
     /// It has room, or holds only deliveries that the client knows.
     Unblocked,
-    /// It is full, and holds a refused delivery.
-    Blocked,
     /// The broker has sent more than the prefetch allows, so it counts in another way.
     Exceeded,
+    /// It is full, and holds a refused delivery.
+    Blocked,
 }
 
 impl Prefetch {
@@ -64,17 +64,6 @@ impl Prefetch {
             max if self.deliveries > max => Fill::Exceeded,
             max if self.deliveries == max && self.has_refused => Fill::Blocked,
             _ => Fill::Unblocked,
-        }
-    }
-}
-
-impl Fill {
-    /// The state of a consumer that is under two prefetches.
-    pub(crate) fn and(self, other: Self) -> Self {
-        match (self, other) {
-            (Self::Blocked, _) | (_, Self::Blocked) => Self::Blocked,
-            (Self::Exceeded, _) | (_, Self::Exceeded) => Self::Exceeded,
-            (Self::Unblocked, Self::Unblocked) => Self::Unblocked,
         }
     }
 }

@@ -72,11 +72,11 @@ impl EndHandler for Connection {
     }
 
     fn consumer_status(&self) -> ConsumerStatus {
-        let mut sessions = self.sessions.iter();
+        let mut sessions = self.sessions.values();
         ConsumerStatus {
             has_open_jobs: self.any_session(Session::has_open_jobs),
             is_worker: self.guard.job_supply.is_withheld() || self.any_session(Session::has_worker),
-            is_within_message: sessions.any(|(_, session)| session.is_within_message(Side::Client)),
+            is_within_message: sessions.any(|session| session.is_within_message(Side::Client)),
             may_get_jobs: self.sides.broker.layer != Layer::Closed
                 && self.any_session(Session::may_get_jobs),
             may_return_jobs: self.sides.broker.close != Close::Held
@@ -123,13 +123,13 @@ impl Connection {
 
     /// Whether something holds for a session. Nothing is known about the sessions of an unread connection.
     fn any_session(&self, holds: fn(&Session) -> bool) -> bool {
-        !self.guard.is_unread() && self.sessions.iter().any(|(_, session)| holds(session))
+        !self.guard.is_unread() && self.sessions.values().any(holds)
     }
 
     /// Finds the links that receive from a node that another link has created. JMS creates a temporary queue with a
     /// sender in a session of its own.
     pub(super) fn mark_dynamic_links(&mut self) {
-        let nodes = self.sessions.iter().flat_map(|(_, it)| it.dynamic_nodes());
+        let nodes = self.sessions.values().flat_map(|it| it.dynamic_nodes());
         let nodes = BTreeSet::from_iter(nodes.map(String::from));
         for session in self.sessions.values_mut() {
             session.mark_dynamic(&nodes);
@@ -169,7 +169,7 @@ impl Connection {
         if let Some(close) = &self.shared.pending_close
             && let Some(from) = close.answered_sender()
             && self.shared.transactions.is_empty()
-            && self.sessions.iter().all(|(_, it)| it.is_settled(from))
+            && self.sessions.values().all(|it| it.is_settled(from))
         {
             self.close_now();
         }

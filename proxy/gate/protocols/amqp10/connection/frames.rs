@@ -262,8 +262,8 @@ impl Connection {
             && self.sessions[at].begins_job(incoming)
             && !self
                 .sessions
-                .iter()
-                .any(|(_, session)| session.is_window_closed(Side::Client))
+                .values()
+                .any(|session| session.is_window_closed(Side::Client))
         {
             return Err(Halt::Wait);
         }

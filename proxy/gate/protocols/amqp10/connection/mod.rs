@@ -183,10 +183,7 @@ impl Connection {
 
     /// The number of pre-settled deliveries without an outcome.
     fn unsettled_deliveries(&self) -> u64 {
-        self.sessions
-            .iter()
-            .map(|(_, session)| session.unsettled())
-            .sum()
+        self.sessions.values().map(Session::unsettled).sum()
     }
 
     /// Whether the stream of a side waits until the receiver of its next frame renews the window.

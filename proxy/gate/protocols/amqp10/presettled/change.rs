@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use parsers::Parsed;
-use parsers::amqp10::{Edit, SenderSettleMode, Transfer, annotations};
+use parsers::amqp10::{Edit, SenderSettleMode, Transfer};
 
 use super::super::Halt;
 use super::super::delivery::Delivery;
@@ -87,17 +86,8 @@ pub(in super::super) fn change(
         return Ok(None);
     };
 
-    let payload = incoming.payload();
-    let payload_len = incoming.payload_len();
-    // Bytes beyond the ceiling are ignored, so that the result does not depend on how the stream was
-    // cut.
-    let most = payload_len.min(ceiling.saturating_sub(incoming.transfer.payload_at));
-    let found = match annotations(payload.get(..most).unwrap_or(payload)) {
-        Ok(Parsed::Value(found)) => found,
-        Ok(Parsed::NeedMore(more)) if more <= most => {
-            return Err(Halt::NeedMore(incoming.transfer.payload_at + more));
-        }
-        _ => return Ok(None),
+    let Some(found) = incoming.annotations(ceiling)? else {
+        return Ok(None);
     };
 
     let mark = found.value(KEY);
@@ -113,6 +103,7 @@ pub(in super::super) fn change(
         _ => return Ok(None),
     };
 
+    let payload_len = incoming.payload_len();
     let growth = edit.as_ref().map_or(0, Edit::growth);
     if !incoming.is_last() && payload_len.checked_add_signed(growth) == Some(0) {
         // An empty frame is never sent, because some receivers take it for the last one.

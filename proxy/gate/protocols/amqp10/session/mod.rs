@@ -167,6 +167,11 @@ impl Session {
 }
 
 impl Deliveries {
+    /// Records the first frame of a delivery. Returns `false` if ids are translated and its id is too low.
+    fn begin(&mut self, id: u32) -> bool {
+        self.translator.as_mut().is_none_or(|it| it.begin(id))
+    }
+
     /// Records the pre-settled deliveries of a link as lost: the broker will send no more outcomes.
     fn lose(&mut self, key: LinkKey, link: &Link, recorder: &mut Recorder<'_>) {
         for lost in self.unsettled.remove_link(key) {

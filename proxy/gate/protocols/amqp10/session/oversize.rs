@@ -260,11 +260,7 @@ impl Session {
         // A delivery that was sent before the detach arrived has used up a delivery-id.
         if let Some(id) = transfer.delivery_id.filter(|&id| Some(id) != unfinished) {
             // Further frames of a delivery may repeat its id.
-            if deliveries
-                .translator
-                .as_mut()
-                .is_none_or(|translator| translator.begin(id))
-            {
+            if deliveries.begin(id) {
                 record_dropped(incoming, address, recorder);
             }
             deliveries.number_from(id).refuse(id);

@@ -87,10 +87,7 @@ impl Session {
 
     /// Its links, unless a side has ended the session.
     fn open_links(&self) -> impl Iterator<Item = &Link> {
-        self.links
-            .iter()
-            .map(|(_, link)| link)
-            .take_while(|_| self.is_open())
+        self.links.values().take_while(|_| self.is_open())
     }
 
     fn is_open(&self) -> bool {

@@ -70,8 +70,8 @@ impl Session {
 
     /// Whether a side has begun a message that is not refused, and owes further transfers of it.
     pub(in super::super) fn is_within_message(&self, from: Side) -> bool {
-        let links = self.links.iter().filter(|(_, link)| link.carries(from));
-        let mut deliveries = links.filter_map(|(_, link)| link.current());
+        let links = self.links.values().filter(|link| link.carries(from));
+        let mut deliveries = links.filter_map(|link| link.current());
         deliveries.any(|delivery| !delivery.is_refused())
     }
 
@@ -232,11 +232,7 @@ impl Session {
                 delivery.set_change(change(incoming, link, &delivery, guard.max_control_size())?);
             }
 
-            if !deliveries
-                .translator
-                .as_mut()
-                .is_none_or(|translator| translator.begin(id))
-            {
+            if !deliveries.begin(id) {
                 return Err(unexpected(incoming.header));
             }
             if refuses && guard.on_oversize() == OnOversize::Close {
