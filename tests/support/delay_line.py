@@ -1,12 +1,15 @@
-"""A link with a long round trip, between two network namespaces: delay_line.py CLIENTS BROKER SECONDS
+"""A link with a long round trip, between two network namespaces: delay_line.py CLIENTS BROKER SECONDS [N BITS]
 
-CLIENTS and BROKER are the files of the namespaces. Their hosts get 198.18.1.1 and 198.18.1.2. Not every kernel has
-netem, so this program carries the packets itself, between two tun devices. It prints a line when the link is up.
+CLIENTS and BROKER are the files of the namespaces. Their hosts get 198.18.N.1 and 198.18.N.2, where N is 1 by default.
+BITS limits the bits a second in each direction. Not every kernel has netem, so this program carries the packets itself,
+between two tun devices. It prints a line when the link is up.
 """
 
-import collections
 import contextlib
 import fcntl
+import heapq
+import itertools
+import math
 import os
 import select
 import struct
@@ -14,7 +17,6 @@ import subprocess
 import sys
 import time
 
-CLIENT_HOST, BROKER_HOST = "198.18.1.1", "198.18.1.2"
 TUNSETIFF = 0x400454CA
 IFF_TUN, IFF_NO_PI = 0x1, 0x1000
 MAX_PACKET = 2_000
@@ -36,22 +38,29 @@ def open_tun(name: str, namespace: str, own: str, peer: str) -> int:
     return device
 
 
-def carry(first: int, second: int, one_way: float) -> None:
+def carry(first: int, second: int, one_way: float, bits_a_second: float) -> None:
     other_end = {first: second, second: first}
-    in_flight: collections.deque[tuple[float, int, bytes]] = collections.deque()
+    busy_until = {first: 0.0, second: 0.0}
+    # The numbers keep packets in order that are due at the same time.
+    numbers = itertools.count()
+    in_flight: list[tuple[float, int, int, bytes]] = []
     while True:
         timeout = max(0.0, in_flight[0][0] - time.monotonic()) if in_flight else None
         for device in select.select([first, second], [], [], timeout)[0]:
             with contextlib.suppress(BlockingIOError):
                 for _ in range(MAX_BATCH):
-                    in_flight.append((time.monotonic() + one_way, other_end[device], os.read(device, MAX_PACKET)))
+                    packet = os.read(device, MAX_PACKET)
+                    busy_until[device] = max(busy_until[device], time.monotonic()) + 8 * len(packet) / bits_a_second
+                    heapq.heappush(in_flight, (busy_until[device] + one_way, next(numbers), other_end[device], packet))
         while in_flight and in_flight[0][0] <= time.monotonic():
-            _, device, packet = in_flight.popleft()
+            _, _, device, packet = heapq.heappop(in_flight)
             os.write(device, packet)
 
 
 if __name__ == "__main__":
-    clients = open_tun("to-broker", sys.argv[1], CLIENT_HOST, BROKER_HOST)
-    broker = open_tun("to-clients", sys.argv[2], BROKER_HOST, CLIENT_HOST)
+    network, speed = sys.argv[4:] or ("1", math.inf)
+    client_host, broker_host = f"198.18.{network}.1", f"198.18.{network}.2"
+    clients = open_tun(f"to-broker{network}", sys.argv[1], client_host, broker_host)
+    broker = open_tun(f"to-clients{network}", sys.argv[2], broker_host, client_host)
     print("ready", flush=True)
-    carry(clients, broker, float(sys.argv[3]) / 2)
+    carry(clients, broker, float(sys.argv[3]) / 2, float(speed))

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator
 
 from libraries import Client, Hung, Library
 from observers import AmqpObserver, MqttObserver, StompObserver, label
-from sites import BROKER_HOST, DISTANT_BROKER_HOST, LIMIT, RABBITMQ_FOR_MQTT, Entrance, Site
+from sites import BROKER_HOST, LIMIT, RABBITMQ_FOR_MQTT, Entrance, Site
 
 LOST, CUT, HUNG, UNTOLD, NO_REASON, LEAKED = "lost", "cut", "hung", "untold", "no reason", "leaked"
 """The faults. `untold`: the sender of the oversized message saw no error. `no reason`: no error named the size."""
@@ -121,10 +121,8 @@ class Play:
         if count:
             self.faults[fault] = self.faults.get(fault, 0) + count
 
-    def connect(
-        self, *, acknowledged: bool, library: Library | None = None, is_distant: bool = False, option: str = ""
-    ) -> Client:
-        """A distant client is behind the delay line, so its case has to be a remote one. `option` is the library's."""
+    def connect(self, *, acknowledged: bool, library: Library | None = None, host: str = "", option: str = "") -> Client:
+        """`host` is the broker's end of a delay line, so its case has to be a remote one. `option` is the library's."""
         case = self.case
         client = Client(library or case.library, self.site.on_client_host if case.is_remote else [])
         self.clients.append(client)
@@ -132,7 +130,7 @@ class Play:
             client.call("option", option)
         port, ca = (self.entrance.tls, str(self.site.ca)) if case.uses_tls else (self.entrance.plain, None)
         nearby = BROKER_HOST if case.is_remote else "127.0.0.1"
-        client.call("connect", DISTANT_BROKER_HOST if is_distant else nearby, port, ca, acknowledged)
+        client.call("connect", host or nearby, port, ca, acknowledged)
         return client
 
     def send(self, client: Client, name: str) -> None:

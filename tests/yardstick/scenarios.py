@@ -17,7 +17,16 @@ from libraries import AMQP_091, DEVICES, MQTT, PATIENCE, Client
 from name_servers import NameServer
 from observers import AmqpObserver, label
 from play import CLOSE, CUT, DECEIVED, DUPLICATED, HUNG, LEAKED, LOST, Play
-from sites import CLIENT_HOST, DISTANT_CLIENT_HOST, HEARTBEAT, LIMIT, RABBITMQ_FOR_MQTT, ports
+from sites import (
+    BROADBAND_BROKER_HOST,
+    CLIENT_HOST,
+    DISTANT_BROKER_HOST,
+    DISTANT_CLIENT_HOST,
+    HEARTBEAT,
+    LIMIT,
+    RABBITMQ_FOR_MQTT,
+    ports,
+)
 
 MQTT_CLIENTS = ["paho", "paho 5", "MQTT.js", "MQTT.js 5"]
 TRANSACTORS = ["pika", "aio-pika", "py-amqp", "php-amqplib"]
@@ -32,6 +41,7 @@ RATE = f"--rate peer:{DISTANT_CLIENT_HOST}=20msg/s"
 RECEIVE_LIMIT = "--max-receive-size 1000"
 REFUSE = "--on-broker-down refuse"
 TWO_THREADS = "--threads 2"
+NO_BUDGET = "--buffer-memory=0"
 QUICK_DRAIN = "--drain-timeout 0s"
 LONG_DRAIN = "--drain-timeout 30m"
 WAIT_FOR_JOBS = f"{LONG_DRAIN} --drain-jobs wait"
@@ -542,7 +552,7 @@ def paced_subscriber(play: Play) -> None:
 def distant_device(play: Play) -> Client:
     """Connects one device behind the delay line, beside an idle fleet."""
     play.connect(acknowledged=False, library=DEVICES).call("join", 2_600)
-    return play.connect(acknowledged=False, is_distant=True)
+    return play.connect(acknowledged=False, host=DISTANT_BROKER_HOST)
 
 
 def one_connection_for_each_message(play: Play) -> None:
@@ -578,6 +588,20 @@ def device_awaits_each_acknowledgement(play: Play) -> None:
     for name in names:
         play.delays.append(client.call("upload_in_steps", play.outbox, f"<{name}>", 30_000, 512) or 0)
     play.expect(names)
+
+
+def upload_fills_its_window(play: Play) -> None:
+    """Beside an idle fleet and without a budget, a device keeps its first receive buffer, which limits its speed.
+
+    A direct connection has no such bound. So the delay is how much longer large messages take than the same bytes in
+    small ones, which never gather in their socket.
+    """
+    play.connect(acknowledged=False, library=DEVICES).call("join", 200)
+    client = play.connect(acknowledged=True, host=BROADBAND_BROKER_HOST)
+    for _ in range(3):
+        small = client.call("upload", 1_000, 2_000) or 0
+        large = client.call("upload", 2, 1_000_000) or 0
+        play.delays.append(max(0, large - small))
 
 
 def abandoned_handshakes(play: Play) -> None:
@@ -707,6 +731,7 @@ SCENARIOS = [
     Scenario(backlog_under_a_rate, ["paho"], sends_large=False, paths=(REMOTE,), flags=RATE, memory=FLEET_LIMIT),
     Scenario(slow_modem, ["devices"], sends_large=False, paths=(REMOTE,)),
     Scenario(device_awaits_each_acknowledgement, ["devices"], sends_large=False, paths=(REMOTE, REMOTE_TLS)),
+    Scenario(upload_fills_its_window, ["devices"], sends_large=False, paths=(REMOTE, REMOTE_TLS), flags=NO_BUDGET, memory=128),
     Scenario(slow_commit_timer, ["pika"], sends_large=False, paths=(LOCAL,), flags=RECEIVE_LIMIT),
     Scenario(broker_pauses, ["paho"], flags=CLOSE),
     Scenario(subscriber_pauses, CLIENTS, paths=(LOCAL,)),

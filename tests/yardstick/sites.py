@@ -2,7 +2,7 @@
 
 The yardstick runs in network and PID namespaces of its own, as the broker's host. So any port is free, and every
 process ends with the yardstick. A second network namespace behind veth is the host of remote clients. A delay line
-joins the two hosts a second time, for distant clients.
+joins the two hosts a second time, for distant clients, and another one for those with a broadband link.
 """
 
 import contextlib
@@ -28,6 +28,8 @@ BROKER_HOST, CLIENT_HOST = "198.18.0.2", "198.18.0.1"
 DISTANT_BROKER_HOST, DISTANT_CLIENT_HOST = "198.18.1.2", "198.18.1.1"
 ROUND_TRIP = 0.1
 """The seconds between these two addresses and back."""
+BROADBAND_BROKER_HOST, BROADBAND = "198.18.2.2", ["0.015", "2", "50e6"]
+"""The broker behind a second delay line, which has a round trip of 15 ms and 50 Mbit/s."""
 JAVA = ROOT / "tests/clients/java/run"
 RABBITMQ = ROOT / "tests/support/rabbitmq"
 RABBITMQ_FOR_MQTT = "RabbitMQ 4, MQTT"
@@ -73,6 +75,7 @@ class Site:
     def create_certificates(self) -> None:
         request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2"
         names = f"subjectAltName=DNS:localhost,IP:127.0.0.1,IP:{BROKER_HOST},IP:{DISTANT_BROKER_HOST}"
+        names += f",IP:{BROADBAND_BROKER_HOST}"
         self.run(f"{request} -subj /CN=ca -keyout ca.key -out ca.crt")
         self.run(
             f"{request} -subj /CN=localhost -keyout server.key -out server.crt -CA ca.crt -CAkey ca.key"
@@ -85,9 +88,10 @@ class Site:
         wait_for(lambda: os.readlink(f"/proc/{holder.pid}/ns/net") != os.readlink("/proc/self/ns/net"))
         namespaces = [f"/proc/{process}/ns/net" for process in (holder.pid, os.getpid())]
         subprocess.run([ROOT / "tests/support/cable", *namespaces], check=True)
-        command = [sys.executable, ROOT / "tests/support/delay_line.py", *namespaces, str(ROUND_TRIP)]
-        line = subprocess.Popen(command, stdout=subprocess.PIPE)
-        assert line.stdout and line.stdout.readline(), "the delay line has not started"
+        for link in [str(ROUND_TRIP)], BROADBAND:
+            command = [sys.executable, ROOT / "tests/support/delay_line.py", *namespaces, *link]
+            line = subprocess.Popen(command, stdout=subprocess.PIPE)
+            assert line.stdout and line.stdout.readline(), "the delay line has not started"
         return ["nsenter", f"--net={namespaces[0]}"]
 
     def run(self, command: str) -> None:

@@ -93,17 +93,30 @@ class Library(Driver):
 
         return sum(isinstance(it, Exception) for it in run(fleet()))
 
-    def upload_in_steps(self, address, start, size, step):
-        """Logs in, and awaits TCP's acknowledgement of each step of one message. Returns the seconds until its PUBACK."""
+    def log_in(self):
         device = socket.create_connection(self.broker)
         device.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if self.tls:
             device = self.tls.wrap_socket(device, server_hostname=self.broker[0])
+        device.sendall(CONNECT)
+        device.recv(4) or self.fail()
+        return device
+
+    def upload(self, count, size):
+        """Logs in, and sends readings at once. Returns the seconds until the PUBACK of a message after those."""
+        readings = packet(0x30, text("readings") + bytes(size)) * count + packet(0x32, text("readings") + b"\0\x01")
+
+        with self.log_in() as device:
+            began = time.monotonic()
+            device.sendall(readings)
+            device.recv(4) or self.fail()
+            return time.monotonic() - began
+
+    def upload_in_steps(self, address, start, size, step):
+        """Logs in, and awaits TCP's acknowledgement of each step of one message. Returns the seconds until its PUBACK."""
         message = packet(0x32, text(address) + b"\0\x01" + start.encode().ljust(size, b"x"))
 
-        with device:
-            device.sendall(CONNECT)
-            device.recv(4) or self.fail()
+        with self.log_in() as device:
             began = time.monotonic()
             for at in range(0, len(message), step):
                 device.sendall(message[at : at + step])

@@ -10,6 +10,8 @@ pub(super) struct RecentFlight {
     round_trip: Duration,
     since: Instant,
     bytes: usize,
+    /// The bytes for each round trip before `since`. It is an average, because bytes that have gathered are read at once.
+    last_flight: usize,
 }
 
 impl RecentFlight {
@@ -18,6 +20,7 @@ impl RecentFlight {
             round_trip,
             since: now,
             bytes: 0,
+            last_flight: FIRST_FLIGHT,
         }
     }
 
@@ -25,10 +28,20 @@ impl RecentFlight {
         now >= self.since + 2 * self.round_trip
     }
 
+    /// The part of a buffer that the sender needs to keep its speed. Over half of it may be the kernel's overhead, and
+    /// a sender that waits for its window has less in flight than it could have.
+    pub(super) fn needed_size(&self) -> usize {
+        4 * self.last_flight
+    }
+
     /// A sender may double its flight with each round trip, and half of a buffer may be the kernel's overhead. The
     /// kernel opens a window only while bytes arrive, so a small buffer has to be two more round trips ahead.
     pub(super) fn wanted_size(&mut self, read: usize, now: Instant) -> usize {
         if self.is_over(now) {
+            let round_trips = (now - self.since).div_duration_f64(self.round_trip);
+            let flight = (self.bytes as f64 / round_trips) as usize;
+            // One pause, as between two messages, does not show that the sender has become slow.
+            self.last_flight = flight.max(self.last_flight / 2);
             (self.since, self.bytes) = (now, 0);
         }
         self.bytes += read;
@@ -39,5 +52,7 @@ impl RecentFlight {
     }
 }
 
+/// TCP begins with ten segments (RFC 6928).
+const FIRST_FLIGHT: usize = 14_600;
 /// Holds all that a Linux sender keeps in flight by default.
 const MAX_RECEIVE_SIZE: usize = 8 << 20;

@@ -71,6 +71,13 @@ impl Growth {
         self.batch().max(self.width.held()) + self.length() + receive.unwrap_or(USUAL_RECEIVE_SIZE)
     }
 
+    pub(super) fn may_leave_unread(&self, bytes: usize) -> bool {
+        match (&self.flight, &self.receive) {
+            (Some(flight), Some(buffer)) => flight.needed_size() + bytes <= buffer.size(),
+            _ => true,
+        }
+    }
+
     #[inline]
     pub(super) fn has_loan(&self) -> bool {
         let lent = self.receive.as_ref().map_or(0, |it| it.lent());

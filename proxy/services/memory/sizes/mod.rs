@@ -231,6 +231,12 @@ impl BufferSizes {
         self.growth.as_ref().map_or(at_first, |it| it.held())
     }
 
+    /// Whether the receive buffer has a fixed size, and holds this many bytes besides those that the sender has in flight.
+    pub(crate) fn may_leave_unread(&self, bytes: usize) -> bool {
+        let growth = self.growth.as_ref();
+        growth.is_some_and(|growth| growth.may_leave_unread(bytes))
+    }
+
     /// Whether [`BufferSizes::repay`] may have something to return.
     #[inline]
     pub(crate) fn has_loan(&self) -> bool {

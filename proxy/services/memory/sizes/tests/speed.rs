@@ -51,6 +51,49 @@ fn the_window_of_a_distant_upload_grows_before_it_is_used_up() {
 }
 
 #[test]
+fn bytes_may_stay_unread_unless_the_window_limits_their_sender() {
+    const GATHERED: usize = 32 << 10;
+    for (round_trip, megabits, can_grow, has_room) in [
+        (15, 50, false, false),
+        (15, 20, false, false),
+        (15, 50, true, true),
+        (200, 50, true, true),
+        (2, 20, false, true),
+    ] {
+        let memory = Memory::default();
+        memory.budget().set_lending(can_grow);
+        let distance = Some(Duration::from_millis(round_trip));
+        let mut upload = TestDirection::new(ReceiverKind::Broker, distance, &memory);
+
+        for _ in 0..200 {
+            let mut read = 0;
+            while read < GATHERED {
+                read += upload.next_batch(0);
+            }
+            upload.now += Duration::from_micros(8 * read as u64 / megabits);
+        }
+        let case = format!("{round_trip} ms, {megabits} Mbit/s, can grow: {can_grow}");
+        assert_eq!(upload.sizes.may_leave_unread(GATHERED), has_room, "{case}");
+    }
+}
+
+#[test]
+fn a_pause_between_two_messages_does_not_hide_a_full_window() {
+    let memory = Memory::default();
+    memory.budget().set_lending(false);
+    let round_trip = Duration::from_millis(15);
+    let mut upload = TestDirection::new(ReceiverKind::Broker, Some(round_trip), &memory);
+
+    for _ in 0..200 {
+        upload.now += round_trip / 16;
+        upload.next_batch(0);
+    }
+    upload.now += Duration::from_secs(60);
+    upload.next_batch(0);
+    assert!(!upload.sizes.may_leave_unread(32 << 10));
+}
+
+#[test]
 fn only_a_very_fast_sender_gets_a_window_of_four_batches() {
     let memory = Memory::default();
     let mut upload = TestDirection::new(ReceiverKind::Broker, None, &memory);
