@@ -50,12 +50,11 @@ pub(crate) use intake::sampler::{MAX_UNSAMPLED, RULE_PERIOD};
 pub(crate) use problems::kind::ProblemKind;
 pub(crate) use problems::loops::MAX_SHARERS;
 pub(crate) use problems::{MAX_COUNTED, MAX_OF_KIND, Outdated, ProblemReport};
-pub(crate) use senders::activity::Recent;
 pub use senders::clients::ClientSums;
 pub(crate) use senders::clients::{ClientRow, MOST_CLIENTS};
 pub(crate) use senders::logins::{LoginFigures, Returning};
-pub(crate) use senders::pace::Busiest;
 pub(crate) use senders::peaks::{Peak, Peaks, Sighting};
+pub(crate) use senders::row_history::{Busiest, Recent};
 pub(crate) use senders::users::{MAX_USERS, UserSums};
 pub(crate) use sizes::class::{SizeClass, is_sampled};
 pub(crate) use sizes::classes::{
@@ -169,17 +168,12 @@ impl ConnectionTraffic {
     /// The refused messages of the current turn. Each of them is a sample.
     fn denied(&self) -> Loads {
         let mut denied = Loads::default();
-        for sample in self
-            .samples
-            .iter()
-            .filter(|sample| sample.verdict == VerdictKind::Denied)
-        {
-            let load = match sample.direction {
-                Direction::ToBroker => &mut denied.sent,
-                Direction::ToClient => &mut denied.received,
-            };
-            load.messages += 1;
-            load.bytes = plausible(load.bytes.saturating_add(sample.size));
+        for sample in &self.samples {
+            if sample.verdict == VerdictKind::Denied {
+                let load = denied.of_mut(sample.direction);
+                load.messages += 1;
+                load.bytes = plausible(load.bytes.saturating_add(sample.size));
+            }
         }
         denied
     }
@@ -277,10 +271,8 @@ impl Traffic {
         let [sent, received] = self.begin_sampling(connection);
         self.addresses
             .begin_turn(&mut connection.addresses, self.second.load(Relaxed) as u32);
-        [
-            sent.min(connection.addresses.lottery.shown_from()),
-            received,
-        ]
+        let drawn_from = connection.addresses.lottery.shown_from();
+        [sent.min(drawn_from), received]
     }
 
     /// The part of [`Traffic::begin_turn`] that asks for sizes and new addresses.
@@ -524,11 +516,9 @@ impl Traffic {
 
     /// Assigns the noted messages to the rules of a new policy.
     pub(crate) fn reassign(&self, old: &Arc<Policy>, new: &Arc<Policy>) -> Reassignment {
-        let (classes, clients, users) = (
-            self.size_classes(),
-            self.clients_with_largest(),
-            self.users(),
-        );
+        let classes = self.size_classes();
+        let clients = self.clients_with_largest();
+        let users = self.users();
         Reassignment::new(replay::notes(&classes, &clients, &users), old, new)
     }
 

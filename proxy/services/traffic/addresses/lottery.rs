@@ -18,8 +18,9 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use gate::internal::JudgedMessage;
 use gate::{Meter, VerdictKind};
 
-use super::{MESSAGE, SharedLoad};
+use super::MESSAGE;
 use crate::services::traffic::Load;
+use crate::services::traffic::figures::SharedLoad;
 use crate::services::traffic::figures::histogram::plausible;
 
 /// The state of one connection.
@@ -119,12 +120,8 @@ impl Lottery {
         let shown = if message.verdict != VerdictKind::Allowed || size >= ALWAYS_SHOWN.into() {
             1.0
         } else if size.max(1) >= self.shown_from() {
-            let TurnOdds {
-                any,
-                per_byte,
-                most,
-            } = self.odds;
-            any.max(size.max(1) as f32 * per_byte).min(most)
+            let by_size = size.max(1) as f32 * self.odds.per_byte;
+            self.odds.any.max(by_size).min(self.odds.most)
         } else {
             // The gate shows it for another reason, which does depend on its place.
             return None;
@@ -201,11 +198,9 @@ impl SiteVolume {
 
     #[inline]
     fn odds(&self) -> SiteOdds {
-        let [hour, second, last] = [
-            self.hour.read(),
-            self.second.read(),
-            self.last_second.read(),
-        ];
+        let hour = self.hour.read();
+        let second = self.second.read();
+        let last = self.last_second.read();
         // Parts of a message add up to less than 63 bits, and a signed number is cheaper to convert.
         let float = |amount: u64| (amount as i64).max(1) as f32;
         let messages_a_second = float(second.messages.max(last.messages) / MESSAGE);

@@ -16,6 +16,7 @@ use std::sync::{Arc, Mutex};
 use gate::internal::JudgedMessage;
 
 use self::lottery::{Lottery, SiteVolume};
+use super::figures::SharedLoad;
 use super::figures::history::{History, Period};
 use super::intake::note::SampledMessage;
 use super::senders::weight::{Weight, lightest};
@@ -37,6 +38,7 @@ pub(super) struct AddressLoads {
 struct Counter {
     /// The hash of the vhost and the address; 0 while the counter is free.
     owner: AtomicU64,
+    /// It counts parts of a [`MESSAGE`].
     load: SharedLoad,
     largest: AtomicU64,
 }
@@ -150,18 +152,14 @@ impl AddressLoads {
         // Taking the list also frees it, so that an idle connection keeps no memory.
         let newcomers = std::mem::take(&mut connection.newcomers);
         let mut rows = lock(&self.rows);
-        for NewAddress {
-            address,
-            sample,
-            load,
-        } in newcomers
-        {
-            let (owner, size) = (connection.owner(address), sample.size);
+        for new in newcomers {
+            let owner = connection.owner(new.address);
+            let size = new.sample.size;
             // Another connection may have brought the same address meanwhile.
             let counter = self.counter(owner).unwrap_or_else(|| {
-                self.replace_lightest(&mut rows, owner, Note::new(sample, fields, reloads))
+                self.replace_lightest(&mut rows, owner, Note::new(new.sample, fields, reloads))
             });
-            counter.add(load, size);
+            counter.add(new.load, size);
         }
     }
 
@@ -227,24 +225,18 @@ impl AddressLoads {
 
     /// The estimates for the last hour, in no order.
     pub(super) fn latest(&self) -> Vec<AddressLoad> {
-        let rows = lock(&self.rows);
-        let estimates = self
-            .counters
-            .iter()
-            .zip(rows.iter())
-            .filter_map(|(counter, row)| {
-                let row = row.as_ref()?;
-                let Load { messages, bytes } = row.in_hour(counter);
-                Some(AddressLoad {
-                    note: Arc::clone(&row.note),
-                    load: Load {
-                        messages: messages / MESSAGE,
-                        bytes,
-                    },
-                    largest: counter.largest.load(Relaxed),
-                })
+        let mut estimates = Vec::new();
+        for (counter, place) in self.counters.iter().zip(lock(&self.rows).iter()) {
+            let Some(row) = place else { continue };
+            let mut load = row.in_hour(counter);
+            load.messages /= MESSAGE;
+            estimates.push(AddressLoad {
+                note: Arc::clone(&row.note),
+                load,
+                largest: counter.largest.load(Relaxed),
             });
-        estimates.collect()
+        }
+        estimates
     }
 
     fn counter(&self, owner: u64) -> Option<&Counter> {
@@ -294,39 +286,6 @@ impl Counter {
 impl LoadRow {
     fn in_hour(&self, counter: &Counter) -> Load {
         counter.load.read().since(self.before.earliest().hour)
-    }
-}
-
-/// A [`Load`] to which several threads add. It counts parts of a [`MESSAGE`].
-#[derive(Debug, Default)]
-struct SharedLoad {
-    messages: AtomicU64,
-    bytes: AtomicU64,
-}
-
-impl SharedLoad {
-    fn add(&self, more: Load) {
-        self.messages.fetch_add(more.messages, Relaxed);
-        self.bytes.fetch_add(more.bytes, Relaxed);
-    }
-
-    fn set(&self, load: Load) {
-        self.messages.store(load.messages, Relaxed);
-        self.bytes.store(load.bytes, Relaxed);
-    }
-
-    fn read(&self) -> Load {
-        Load {
-            messages: self.messages.load(Relaxed),
-            bytes: self.bytes.load(Relaxed),
-        }
-    }
-
-    fn take(&self) -> Load {
-        Load {
-            messages: self.messages.swap(0, Relaxed),
-            bytes: self.bytes.swap(0, Relaxed),
-        }
     }
 }
 

@@ -48,37 +48,56 @@ pub(crate) struct Load {
 
 pub(crate) type Loads = ByDirection<Load>;
 
-/// [`Loads`] to which several threads add.
+/// A [`Load`] to which several threads add.
 #[derive(Debug, Default)]
-pub(super) struct SharedLoads {
-    messages: ByDirection<AtomicU64>,
-    bytes: ByDirection<AtomicU64>,
+pub(super) struct SharedLoad {
+    messages: AtomicU64,
+    bytes: AtomicU64,
+}
+
+pub(super) type SharedLoads = ByDirection<SharedLoad>;
+
+impl SharedLoad {
+    pub(super) fn add(&self, more: Load) {
+        self.messages.fetch_add(more.messages, Relaxed);
+        self.bytes.fetch_add(more.bytes, Relaxed);
+    }
+
+    pub(super) fn set(&self, load: Load) {
+        self.messages.store(load.messages, Relaxed);
+        self.bytes.store(load.bytes, Relaxed);
+    }
+
+    pub(super) fn read(&self) -> Load {
+        Load {
+            messages: self.messages.load(Relaxed),
+            bytes: self.bytes.load(Relaxed),
+        }
+    }
+
+    pub(super) fn take(&self) -> Load {
+        Load {
+            messages: self.messages.swap(0, Relaxed),
+            bytes: self.bytes.swap(0, Relaxed),
+        }
+    }
 }
 
 impl SharedLoads {
     pub(super) fn add(&self, more: Loads) {
         for direction in Direction::ALL {
-            let Load { messages, bytes } = *more.of(direction);
-            if messages > 0 {
-                self.messages.of(direction).fetch_add(messages, Relaxed);
-                self.bytes.of(direction).fetch_add(bytes, Relaxed);
+            if more.of(direction).messages > 0 {
+                self.of(direction).add(*more.of(direction));
             }
         }
     }
 
     pub(super) fn read(&self) -> Loads {
-        self.map(|counter| counter.load(Relaxed))
+        Loads::new(|direction| self.of(direction).read())
     }
 
     pub(super) fn take(&self) -> Loads {
-        self.map(|counter| counter.swap(0, Relaxed))
-    }
-
-    fn map(&self, read: impl Fn(&AtomicU64) -> u64) -> Loads {
-        Loads::new(|direction| Load {
-            messages: read(self.messages.of(direction)),
-            bytes: read(self.bytes.of(direction)),
-        })
+        Loads::new(|direction| self.of(direction).take())
     }
 }
 
@@ -184,6 +203,14 @@ impl<T> ByDirection<T> {
         match direction {
             Direction::ToBroker => &self.sent,
             Direction::ToClient => &self.received,
+        }
+    }
+
+    #[inline]
+    pub(crate) fn of_mut(&mut self, direction: Direction) -> &mut T {
+        match direction {
+            Direction::ToBroker => &mut self.sent,
+            Direction::ToClient => &mut self.received,
         }
     }
 }

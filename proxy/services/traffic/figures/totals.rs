@@ -6,12 +6,13 @@
 use gate::{Direction, Histogram};
 use tokio::time::Instant;
 
+use super::ByDirection;
 use super::history::{History, Period, Sums, SumsHistory};
 use crate::services::traffic::{Figures, Load, Loads};
 
 #[derive(Debug, Default)]
 pub(crate) struct Totals {
-    directions: [DirectionTotals; 2],
+    directions: ByDirection<DirectionTotals>,
     denied_before: History<Loads>,
     /// The last reload of the limits.
     reloaded: Option<Instant>,
@@ -29,7 +30,8 @@ impl Totals {
     /// Keeps the sums at the beginning of a period. `all` are the messages since the start, by direction.
     pub(crate) fn begin(&mut self, period: Period, all: [Sums; 2], denied: Loads) {
         self.denied_before.begin(period, denied);
-        for (totals, all) in self.directions.iter_mut().zip(all) {
+        for (direction, all) in Direction::ALL.into_iter().zip(all) {
+            let totals = self.directions.of_mut(direction);
             totals.all_before.begin(period, all);
             totals
                 .over_default_before
@@ -38,9 +40,8 @@ impl Totals {
     }
 
     pub(crate) fn add_over_default(&mut self, direction: Direction, size: u64) {
-        if let Some(totals) = self.directions.get_mut(direction as usize)
-            && let Some(count) = totals.over_default.counts.get_mut(Histogram::bucket(size))
-        {
+        let counts = &mut self.directions.of_mut(direction).over_default.counts;
+        if let Some(count) = counts.get_mut(Histogram::bucket(size)) {
             *count += 1;
         }
     }
@@ -48,7 +49,7 @@ impl Totals {
     /// Forgets the messages over the default, because that may have changed.
     pub(crate) fn forget_over_default(&mut self, now: Instant) {
         self.reloaded = Some(now);
-        for totals in &mut self.directions {
+        for totals in [&mut self.directions.sent, &mut self.directions.received] {
             totals.over_default = Sums::default();
             totals.over_default_before = SumsHistory::default();
         }
@@ -65,18 +66,17 @@ impl Totals {
 
     /// All messages by direction, for the last hour and the last day, from those since the start.
     pub(crate) fn all(&self, [sent, received]: [Sums; 2]) -> Figures<Sums> {
-        let [to_broker, to_client] = &self.directions;
         Figures {
-            sent: to_broker.all_before.latest(sent),
-            received: to_client.all_before.latest(received),
+            sent: self.directions.sent.all_before.latest(sent),
+            received: self.directions.received.all_before.latest(received),
         }
     }
 
     /// The messages over the default limit by direction, for the last hour and the last day.
     pub(crate) fn over_default(&self) -> Figures<Sums> {
-        let directions = self.directions.each_ref();
-        let [sent, received] =
-            directions.map(|totals| totals.over_default_before.latest(totals.over_default));
-        Figures { sent, received }
+        Figures::new(|direction| {
+            let totals = self.directions.of(direction);
+            totals.over_default_before.latest(totals.over_default)
+        })
     }
 }

@@ -31,8 +31,7 @@ use crate::services::traffic::ByDirection;
 /// The state of one connection.
 #[derive(Debug, Default)]
 pub(crate) struct Sampler {
-    sent: Progress,
-    received: Progress,
+    progress: ByDirection<Progress>,
     /// The second of its latest turn, from 1; 0 before the first turn.
     second: u32,
     /// This connection in this second.
@@ -76,7 +75,7 @@ impl Sampler {
             }
             self.second = second;
             self.scope = shared.repeats.new_scope();
-            for progress in [&mut self.sent, &mut self.received] {
+            for progress in [&mut self.progress.sent, &mut self.progress.received] {
                 progress.shown = 0;
                 progress.needed = 0;
             }
@@ -85,21 +84,21 @@ impl Sampler {
 
     /// Makes the next message in each direction a sample, because the limits or the tables have changed.
     pub(crate) fn begin_anew(&mut self, shared: &SharedSampling) {
-        self.sent.largest = 0;
-        self.received.largest = 0;
+        self.progress.sent.largest = 0;
+        self.progress.received.largest = 0;
         self.scope = shared.repeats.new_scope();
     }
 
     /// The metrics forget old sizes, so they have to see a steady sender again from time to time.
     pub(crate) fn show_rules_again(&mut self) {
-        self.sent.known_to_rules = 0;
-        self.received.known_to_rules = 0;
+        self.progress.sent.known_to_rules = 0;
+        self.progress.received.known_to_rules = 0;
     }
 
     /// The size from which the gate is to show messages: see [`Meter::noted_from`].
     #[inline]
     pub(crate) fn threshold(&self, direction: Direction, shared: &SharedSampling) -> u64 {
-        let progress = self.progress(direction);
+        let progress = self.progress.of(direction);
         let unneeded = self.largest_unneeded(direction, shared);
         if progress.shown < MAX_SMALL {
             return unneeded.min(progress.known_to_rules.into()) + 1;
@@ -115,7 +114,7 @@ impl Sampler {
         let (direction, size) = (message.direction, message.size);
         // An empty message counts as one byte, because a threshold cannot be lower.
         let is_needed = size.max(1) > self.largest_unneeded(direction, shared);
-        let progress = self.progress_mut(direction);
+        let progress = self.progress.of_mut(direction);
         let largest = size.max(progress.known_to_rules.into()).max(1);
         let known = known_up_to(message.limits, direction, largest);
         progress.known_to_rules = u32::try_from(known).unwrap_or(u32::MAX);
@@ -160,7 +159,7 @@ impl Sampler {
         size: u64,
         shared: &SharedSampling,
     ) {
-        let progress = self.progress_mut(direction);
+        let progress = self.progress.of_mut(direction);
         progress.shown = progress.shown.saturating_add(1);
         progress.needed = progress.needed.saturating_add(1);
         progress.known_to_rules = u32::MAX;
@@ -172,7 +171,7 @@ impl Sampler {
     /// The largest size that no table needs now.
     #[inline]
     fn largest_unneeded(&self, direction: Direction, shared: &SharedSampling) -> u64 {
-        let progress = self.progress(direction);
+        let progress = self.progress.of(direction);
         let seeks_addresses = direction == Direction::ToBroker
             && progress.needed < MAX_SMALL
             && !shared.budget.is_spent();
@@ -187,23 +186,8 @@ impl Sampler {
 
     fn raise(&mut self, direction: Direction, size: u64) {
         if size <= *MAX_UNSAMPLED.of(direction) {
-            let progress = self.progress_mut(direction);
+            let progress = self.progress.of_mut(direction);
             progress.largest = progress.largest.max(size).max(1);
-        }
-    }
-
-    #[inline]
-    fn progress(&self, direction: Direction) -> &Progress {
-        match direction {
-            Direction::ToBroker => &self.sent,
-            Direction::ToClient => &self.received,
-        }
-    }
-
-    fn progress_mut(&mut self, direction: Direction) -> &mut Progress {
-        match direction {
-            Direction::ToBroker => &mut self.sent,
-            Direction::ToClient => &mut self.received,
         }
     }
 }

@@ -66,16 +66,16 @@ impl ListedProblem {
         (sum > 0).then_some(sum as u64)
     }
 
-    /// Whether a warning is due, given the time of the last one. If so, it counts as logged.
-    fn take_warning(&mut self, last: Option<Instant>) -> bool {
-        let recent = last.filter(|&at| self.at < at + WARNING_INTERVAL);
+    /// Whether a warning is due. If so, it counts as logged.
+    fn take_warning(&mut self) -> bool {
+        let recent = self.logged_at.filter(|&at| self.at < at + WARNING_INTERVAL);
         self.logged_at = recent.or(Some(self.at));
         recent.is_none()
     }
 }
 
 /// A problem as `sizegate top` shows it.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct ProblemReport {
     /// The message of its log line, such as `client rejected`.
     pub(crate) kind: String,
@@ -154,25 +154,9 @@ impl ProblemReport {
     pub(crate) fn new(kind: &str, text: &str) -> Self {
         Self {
             kind: kind.to_owned(),
-            client: None,
-            client_id: None,
-            vhost: None,
-            claimed_name: None,
-            claimed_client: None,
-            earlier_clients: Vec::new(),
-            peer: None,
-            peers: Vec::new(),
             text: bounded(text).into_owned(),
-            rule: None,
-            hint: None,
             count: 1,
-            id_count: None,
-            peer_count: None,
-            who: None,
-            outdated: None,
-            waiting_bytes: None,
-            age_seconds: 0,
-            node: None,
+            ..Self::default()
         }
     }
 
@@ -213,9 +197,10 @@ impl ProblemReport {
     }
 
     fn is_like(&self, other: &Self) -> bool {
+        let spans_peers = self.client.is_some() || self.is_denial() || self.is(&RemoteGuest);
         (&self.kind, &self.client, &self.text) == (&other.kind, &other.client, &other.text)
             && self.vhost == other.vhost
-            && (self.client.is_some() || self.peer == other.peer || self.is_denial())
+            && (spans_peers || self.peer == other.peer)
     }
 
     fn is_denial(&self) -> bool {
@@ -412,7 +397,7 @@ impl ProblemList {
             }
         };
 
-        let is_due = problem.take_warning(problem.logged_at);
+        let is_due = problem.take_warning();
         list.push(problem);
         is_due
     }
@@ -420,24 +405,12 @@ impl ProblemList {
     /// Records a remote client that the broker has accepted as `guest` because it saw a loopback address, and logs
     /// it if a warning is due. All such clients are one problem.
     pub(crate) fn add_remote_guest(&self, fields: &ConnectionFields<'_>) {
-        let mut guest = ListedProblem::new(
-            RemoteGuest,
-            ProblemReport {
-                peer: Some(fields.peer.ip()),
-                ..ProblemReport::new(RemoteGuest.name(), "add --local-user guest")
-            },
-        );
-        let mut list = self.current();
-        let mut logged_at = None;
-        if let Some(at) = list.iter().position(|known| known.kind == RemoteGuest) {
-            let earlier = list.remove(at);
-            guest.report.count += earlier.report.count;
-            logged_at = earlier.logged_at;
-        }
-        let is_due = guest.take_warning(logged_at);
-        list.push(guest);
-        drop(list);
-        if is_due {
+        let guest = ProblemReport {
+            peer: Some(fields.peer.ip()),
+            ..ProblemReport::new(RemoteGuest.name(), "add --local-user guest")
+        };
+
+        if self.count(RemoteGuest, guest) {
             let (connection, peer, protocol) = (fields.connection, fields.peer, fields.protocol);
             let hint = "the broker sees all clients as local; add --local-user guest";
             warn!(connection, %peer, protocol, user = "guest", hint, "{RemoteGuest}");
@@ -447,31 +420,28 @@ impl ProblemList {
     /// Replaces all problems of a kind that concerns no client.
     pub(crate) fn replace(&self, kind: &ProblemKind, errors: impl Iterator<Item = String>) {
         let errors: Vec<_> = errors.take(MAX_OF_KIND).collect();
-        let problems = errors
-            .iter()
-            .rev()
-            .map(|it| ProblemReport::new(kind.name(), it));
         let mut list = self.current();
         list.retain(|known| known.kind != *kind);
-        list.extend(problems.map(|it| ListedProblem::new(kind.clone(), it)));
+        for error in errors.iter().rev() {
+            let report = ProblemReport::new(kind.name(), error);
+            list.push(ListedProblem::new(kind.clone(), report));
+        }
     }
 
     /// A remote guest, the problems without a client, and then all others, the newest first.
     pub(crate) fn report(&self) -> Vec<ProblemReport> {
-        let aged = |problem: &ListedProblem| ProblemReport {
-            age_seconds: problem.at.elapsed().as_secs(),
-            waiting_bytes: problem.waiting_bytes(),
-            id_count: problem
-                .report
-                .is_denial()
-                .then_some(problem.denied_ids.len()),
-            peer_count: problem
-                .report
-                .is_denial()
-                .then_some(problem.denied_peers.len()),
-            ..problem.report.clone()
-        };
-        let mut problems: Vec<_> = self.current().iter().rev().map(aged).collect();
+        let mut problems = Vec::new();
+        for problem in self.current().iter().rev() {
+            let mut report = problem.report.clone();
+            report.age_seconds = problem.at.elapsed().as_secs();
+            report.waiting_bytes = problem.waiting_bytes();
+            if report.is_denial() {
+                report.id_count = Some(problem.denied_ids.len());
+                report.peer_count = Some(problem.denied_peers.len());
+            }
+            problems.push(report);
+        }
+
         problems.sort_by_key(|it| (!it.is(&RemoteGuest), it.peer.is_some()));
         problems
     }

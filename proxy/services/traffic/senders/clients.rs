@@ -20,12 +20,10 @@ use std::time::Duration;
 
 use gate::{Direction, Meter};
 
-use super::activity::Recent;
 use super::client_counters::ClientCounters;
 use super::departed::{RowClaim, SpareRows};
 use super::logins::ClientPresence;
-use super::pace::Busiest;
-use super::row_history::{RowHistory, RowReading};
+use super::row_history::{Busiest, Recent, RowHistory, RowReading};
 use super::weight::{Contribution, Shares, Weight, lightest};
 use crate::services::names::{ClientKey, ConnectionFields};
 use crate::services::traffic::figures::histogram::plausible;
@@ -303,9 +301,7 @@ impl ListedClients {
             handicap = earned;
         }
 
-        if let Some(counters) = self.counters.get(index) {
-            counters.begin();
-        }
+        self.counters_at(index).begin();
         let listed = ListedClient {
             index,
             peer,
@@ -356,12 +352,14 @@ impl ListedClients {
     }
 
     fn known(&self, index: usize) -> KnownCounters {
-        let owner = self.counters.get(index).map(|it| it.owner.load(Relaxed));
-        let owner = owner.unwrap_or_default();
         KnownCounters::At {
             index: index as u32,
-            owner,
+            owner: self.counters_at(index).owner.load(Relaxed),
         }
+    }
+
+    fn counters_at(&self, index: usize) -> &ClientCounters {
+        self.counters.get(index).expect("each row has counters")
     }
 
     /// Records the messages of the second that has ended.
@@ -378,10 +376,8 @@ impl ListedClients {
     pub(crate) fn in_slot(&self, period: Period) -> Ranked {
         let list = lock(&self.list);
         let rows = list.iter().map(|(client, listed)| {
-            (
-                Party::client(client, listed.peer),
-                listed.history.in_slot(period, self.reading(listed)),
-            )
+            let loads = listed.history.in_slot(period, self.reading(listed));
+            (Party::client(client, listed.peer), loads)
         });
         self.visitors.in_slot(period, rows.collect())
     }
@@ -390,10 +386,8 @@ impl ListedClients {
     pub(crate) fn end_slot(&self, period: Period) -> Ranked {
         let mut list = lock(&self.list);
         let rows = list.iter_mut().map(|(client, listed)| {
-            (
-                Party::client(client, listed.peer),
-                listed.history.end_slot(period),
-            )
+            let loads = listed.history.end_slot(period);
+            (Party::client(client, listed.peer), loads)
         });
         self.visitors.end_slot(period, rows.collect())
     }
@@ -401,7 +395,7 @@ impl ListedClients {
     /// Keeps the sums at the beginning of a period.
     pub(crate) fn begin(&self, period: Period) {
         for listed in lock(&self.list).values_mut() {
-            let sums = self.sums(listed);
+            let sums = self.counters_at(listed.index).sums();
             for (history, sums) in listed.sums_before.iter_mut().zip(sums) {
                 history.begin(period, sums);
             }
@@ -417,64 +411,50 @@ impl ListedClients {
     pub(crate) fn latest(&self) -> Vec<ClientRow> {
         let list = lock(&self.list);
         let clients = list.iter().map(|(client, listed)| {
-            let [sent, received] = self.sums(listed);
+            let counters = self.counters_at(listed.index);
+            let [sent, received] = counters.sums();
             let [sent_before, received_before] = &*listed.sums_before;
-            let sums = ClientSums {
-                client: client.clone(),
-                peer: listed.peer,
-                sums: Figures {
-                    sent: sent_before.latest(sent),
-                    received: received_before.latest(received),
-                }
-                .into(),
+            let sums = Figures {
+                sent: sent_before.latest(sent),
+                received: received_before.latest(received),
             };
-            let largest = self
-                .counters
-                .get(listed.index)
-                .map(|it| lock(&it.peaks).clone());
-            let missed_at = listed
-                .presence
-                .as_deref()
-                .map_or(0, ClientPresence::missed_at);
-            let now = self.reading(listed);
 
+            let presence = listed.presence.as_deref();
+            let is_partial =
+                may_cover(presence.map_or(0, ClientPresence::missed_at), self.minute());
+            let now = self.reading(listed);
             ClientRow {
-                sums,
+                sums: ClientSums {
+                    client: client.clone(),
+                    peer: listed.peer,
+                    sums: sums.into(),
+                },
                 peers: listed.peers.clone(),
-                peaks: largest.unwrap_or_default(),
+                peaks: lock(&counters.peaks).clone(),
                 busiest: listed.history.busiest(now),
-                recent: listed
-                    .history
-                    .recent(now, may_cover(missed_at, self.minute())),
+                recent: listed.history.recent(now, is_partial),
             }
         });
         clients.collect()
     }
 
-    fn sums(&self, listed: &ListedClient) -> [Sums; 2] {
-        let counters = self.counters.get(listed.index);
-        counters.map(ClientCounters::sums).unwrap_or_default()
-    }
-
     fn reading(&self, listed: &ListedClient) -> RowReading {
-        let counters = self.counters.get(listed.index);
-        counters.map_or_else(RowReading::default, |counters| RowReading {
+        let counters = self.counters_at(listed.index);
+        RowReading {
             all: Loads::of_sums(counters.sums()),
             denied: counters.denied.read(),
-        })
+        }
     }
 
     fn claim(&self, listed: &ListedClient) -> RowClaim {
-        let counted = Loads::of_sums(self.sums(listed)).total();
+        let counters = self.counters_at(listed.index);
+        let counted = Loads::of_sums(counters.sums()).total();
         let weight = listed.handicap.plus(counted);
-        let counters = self.counters.get(listed.index);
-        let [largest_sent, _] = counters.map_or([0; 2], |it| lock(&it.peaks).sizes());
+        let [largest_sent, _] = lock(&counters.peaks).sizes();
+        let presence = listed.presence.as_deref();
         RowClaim {
             largest_sent,
-            has_departed: listed
-                .presence
-                .as_deref()
-                .is_some_and(ClientPresence::has_departed),
+            has_departed: presence.is_some_and(ClientPresence::has_departed),
             weight,
             proven: weight.at_most(Weight::default().plus(counted)),
         }

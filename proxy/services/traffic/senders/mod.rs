@@ -1,13 +1,11 @@
 //! The tables of clients and users, and the parts of their rows.
 
-pub(super) mod activity;
 mod client_counters;
 pub(super) mod clients;
 mod departed;
 pub(super) mod logins;
-pub(super) mod pace;
 pub(super) mod peaks;
-mod row_history;
+pub(super) mod row_history;
 pub(super) mod user_counters;
 pub(super) mod users;
 pub(super) mod weight;

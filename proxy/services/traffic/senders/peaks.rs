@@ -7,11 +7,10 @@ use gate::{Direction, VerdictKind};
 use tokio::time::Instant;
 
 use crate::services::traffic::sizes::class::is_within;
-use crate::services::traffic::{Note, smallest_similar};
+use crate::services::traffic::{ByDirection, Note, smallest_similar};
 
-/// By direction.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Peaks([Option<Peak>; 2]);
+pub(crate) struct Peaks(ByDirection<Option<Peak>>);
 
 /// The largest messages in one direction.
 #[derive(Clone, Debug)]
@@ -34,11 +33,7 @@ pub(crate) struct Sighting {
 
 impl Peaks {
     pub(crate) fn add(&mut self, new: &Sighting) {
-        let [sent, received] = &mut self.0;
-        let peak = match new.note.direction {
-            Direction::ToBroker => sent,
-            Direction::ToClient => received,
-        };
+        let peak = self.0.of_mut(new.note.direction);
         let peak = peak.get_or_insert_with(|| Peak {
             largest: new.clone(),
             passed: None,
@@ -56,7 +51,8 @@ impl Peaks {
 
     /// The sightings from which [`Peaks::add`] makes these peaks again.
     pub(crate) fn sightings(&self) -> impl Iterator<Item = &Sighting> {
-        self.0.iter().flatten().flat_map(|peak| {
+        let peaks = self.0.sent.iter().chain(&self.0.received);
+        peaks.flat_map(|peak| {
             let others = peak.passed.iter().chain([&peak.recent]);
             [&peak.largest]
                 .into_iter()
@@ -66,7 +62,7 @@ impl Peaks {
 
     /// None until a message in this direction has been noted.
     pub(crate) fn of(&self, direction: Direction) -> Option<&Peak> {
-        self.0.get(direction as usize)?.as_ref()
+        self.0.of(direction).as_ref()
     }
 
     /// The largest sizes, by direction.

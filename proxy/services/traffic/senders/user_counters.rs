@@ -35,11 +35,8 @@ impl UserCounters {
         let counters = self.0.get_or_insert_default();
         let seen = meter.messages.iter().zip(&meter.sizes);
         let mut has_doubled = false;
-        for (tally, (&[allowed, denied, would_deny], sizes)) in
-            [&counters.counts.sent, &counters.counts.received]
-                .into_iter()
-                .zip(seen)
-        {
+        let tallies = [&counters.counts.sent, &counters.counts.received];
+        for (tally, (&[allowed, denied, would_deny], sizes)) in tallies.into_iter().zip(seen) {
             let over = denied.wrapping_add(would_deny);
             if allowed | over != 0 {
                 let bytes = plausible(sizes.sum);
@@ -120,11 +117,9 @@ impl Counters {
 
     pub(crate) fn loads(&self) -> Loads {
         let counts = self.read();
-        Loads::new(|direction| {
-            let Tally {
-                messages, bytes, ..
-            } = *counts.of(direction);
-            Load { messages, bytes }
+        Loads::new(|direction| Load {
+            messages: counts.of(direction).messages,
+            bytes: counts.of(direction).bytes,
         })
     }
 

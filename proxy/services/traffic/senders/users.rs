@@ -10,9 +10,7 @@ use std::time::Duration;
 
 use gate::Direction;
 
-use super::activity::Recent;
-use super::pace::Busiest;
-use super::row_history::RowHistory;
+use super::row_history::{Busiest, Recent, RowHistory};
 use super::user_counters::{Counters, Counts, UserCounters};
 use super::weight::{Weight, lightest};
 use crate::services::traffic::figures::histogram::plausible;
@@ -120,13 +118,10 @@ impl ListedUsers {
         let minute = self.minute.max(1);
 
         if !self.largest.contains_key(name) {
-            let sizes = Direction::ALL.map(|direction| {
-                if direction == note.direction {
-                    note.size
-                } else {
-                    0
-                }
-            });
+            let sizes = match note.direction {
+                Direction::ToBroker => [note.size, 0],
+                Direction::ToClient => [0, note.size],
+            };
             // A message is counted with its last byte, which may come after its sample.
             let bytes = further.bytes.max(plausible(note.size));
             self.find_row(name, sizes, Load { bytes, ..further });
@@ -231,17 +226,12 @@ impl ListedUsers {
 
     /// The users of the current slot.
     pub(crate) fn in_slot(&self, period: Period) -> Ranked {
-        let rows = self
-            .largest
-            .iter()
-            .chain(&self.heaviest)
-            .map(|(name, user)| {
-                (
-                    Party::User(name.to_string()),
-                    user.history.in_slot(period, user.counters.reading()),
-                )
-            });
-        self.displaced.in_slot(period, rows.collect())
+        let mut rows = Vec::new();
+        for (name, user) in self.largest.iter().chain(&self.heaviest) {
+            let loads = user.history.in_slot(period, user.counters.reading());
+            rows.push((Party::User(name.to_string()), loads));
+        }
+        self.displaced.in_slot(period, rows)
     }
 
     /// Begins the next slot, and returns the users of the one that ends.
@@ -279,24 +269,22 @@ impl ListedUsers {
     }
 
     pub(crate) fn latest(&self) -> Vec<UserSums> {
-        let users = self
-            .largest
-            .iter()
-            .chain(&self.heaviest)
-            .map(|(name, user)| UserSums {
+        let mut users = Vec::new();
+        for (name, user) in self.largest.iter().chain(&self.heaviest) {
+            let now = user.counters.reading();
+            let is_partial = may_cover(user.missed_at, self.minute);
+            users.push(UserSums {
                 name: name.to_string(),
                 peaks: user.peaks.clone(),
                 counts: user.latest(),
-                busiest: user.history.busiest(user.counters.reading()),
+                busiest: user.history.busiest(now),
                 recent: Recent {
                     has_several_vhosts: user.has_several_vhosts,
-                    ..user.history.recent(
-                        user.counters.reading(),
-                        may_cover(user.missed_at, self.minute),
-                    )
+                    ..user.history.recent(now, is_partial)
                 },
             });
-        users.collect()
+        }
+        users
     }
 }
 

@@ -117,12 +117,8 @@ impl SizeClass {
 
     /// Whether one of its messages may have come within this time.
     pub(crate) fn is_within(&self, time: Duration) -> bool {
-        is_within(
-            self.last_seen,
-            self.largest.direction,
-            self.seen_size(),
-            time,
-        )
+        let direction = self.largest.direction;
+        is_within(self.last_seen, direction, self.seen_size(), time)
     }
 
     /// Whether one of its messages may have had this address.
@@ -249,11 +245,10 @@ pub(crate) fn is_within(
     size: u64,
     time: Duration,
 ) -> bool {
-    let unseen = Duration::from_secs(if is_sampled(direction, size) {
-        RENEWAL.into()
-    } else {
-        0
-    });
+    let unseen = match is_sampled(direction, size) {
+        true => Duration::from_secs(RENEWAL.into()),
+        false => Duration::ZERO,
+    };
     last_seen.elapsed() <= time.saturating_add(unseen)
 }
 

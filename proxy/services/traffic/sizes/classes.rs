@@ -188,12 +188,10 @@ impl SizeClasses {
 
     /// The largest first.
     pub(crate) fn seen(&self) -> Vec<SizeClass> {
-        let mut classes = Vec::from_iter(
-            self.tables
-                .values()
-                .flat_map(|it| it.classes.values())
-                .cloned(),
-        );
+        let mut classes = Vec::new();
+        for table in self.tables.values() {
+            classes.extend(table.classes.values().cloned());
+        }
         classes.sort_by(|a, b| order(&a.largest).cmp(&order(&b.largest)));
         classes
     }

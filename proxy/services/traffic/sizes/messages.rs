@@ -122,22 +122,20 @@ impl NotedMessages {
             .iter()
             .position(|it| it.verdict == verdict && it.message.is_like(&refused));
         if let Some(at) = earlier {
-            let Refusals {
-                message: earlier,
-                latest_size: size_before,
-                has_several_clients: had_several,
-                ..
-            } = self.refused.remove(at);
+            let entry = self.refused.remove(at);
+            let earlier = entry.message;
+
             // Only their IP addresses tell clients without an id apart.
-            has_several_clients = had_several
+            has_several_clients = entry.has_several_clients
                 || earlier.client != refused.client
                 || refused.client.client.is_none() && earlier.peer != refused.peer;
             if has_several_clients {
                 refused.client.client = None;
             }
+
             refused.messages += earlier.messages;
             refused.size = refused.size.max(earlier.size);
-            if size_before == latest_size {
+            if entry.latest_size == latest_size {
                 refused.same_size += earlier.same_size;
             }
         } else if self.refused.len() >= MOST_MESSAGES {

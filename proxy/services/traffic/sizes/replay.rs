@@ -10,7 +10,7 @@ use gate::internal::{RuleName, restate_usage};
 use gate::policy::{Limit, Mode, Policy};
 use gate::{Direction, VerdictKind};
 
-use crate::services::traffic::{ClientRow, Note, Peaks, SizeClass, UserSums};
+use crate::services::traffic::{ClientRow, Note, Sighting, SizeClass, UserSums};
 
 /// The notes of all tables: the largest message of each class, client and user. A note may occur several times.
 pub(crate) fn notes<'a>(
@@ -18,14 +18,19 @@ pub(crate) fn notes<'a>(
     clients: &'a [ClientRow],
     users: &'a [UserSums],
 ) -> impl Iterator<Item = &'a Arc<Note>> {
-    let peaks = clients
-        .iter()
-        .map(|it| &it.peaks)
-        .chain(users.iter().map(|it| &it.peaks));
     let of_classes = classes
         .iter()
         .flat_map(|it| [&it.largest].into_iter().chain(&it.recent));
-    of_classes.chain(peaks.flat_map(Peaks::sightings).map(|it| &it.note))
+    of_classes.chain(sightings(clients, users).map(|it| &it.note))
+}
+
+/// The largest messages of each client, and then those of each user.
+pub(crate) fn sightings<'a>(
+    clients: &'a [ClientRow],
+    users: &'a [UserSums],
+) -> impl Iterator<Item = &'a Sighting> {
+    let of_clients = clients.iter().flat_map(|row| row.peaks.sightings());
+    of_clients.chain(users.iter().flat_map(|row| row.peaks.sightings()))
 }
 
 /// Finds the limits of notes under one policy.

@@ -160,10 +160,9 @@ impl Ranked {
                 *loads = loads.at_least(sum);
             }
         }
-        self.0.extend(
-            sums.into_iter()
-                .map(|(name, sum)| (Party::User(name.to_owned()), sum)),
-        );
+        for (name, sum) in sums {
+            self.0.push((Party::User(name.to_owned()), sum));
+        }
     }
 
     pub(super) fn sum(&self) -> Loads {

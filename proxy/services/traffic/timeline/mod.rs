@@ -19,7 +19,7 @@ pub(super) use visitors::{Visit, Visitors};
 
 use self::clock::WallClock;
 use super::figures::history::{Period, Sums};
-use super::senders::activity::LastSeconds;
+use super::senders::row_history::LastSeconds;
 use super::{ByDirection, Latest, Loads, Tally};
 
 #[derive(Debug, Default)]
