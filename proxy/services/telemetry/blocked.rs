@@ -9,7 +9,7 @@ use prometheus::IntGauge;
 use super::MetricRegistry;
 use super::report::connection_line;
 use crate::services::names::ConnectionFields;
-use crate::services::traffic::{ProblemKind, ProblemReport, Traffic};
+use crate::services::traffic::{ProblemKind, Traffic};
 
 /// Counts a connection as blocked until this is dropped.
 #[derive(Debug)]
@@ -29,12 +29,9 @@ impl BlockedConnection {
         let gauge = metrics.families.blocked.clone();
         gauge.inc();
 
-        let ProblemReport {
-            text: reason,
-            count,
-            ..
-        } = traffic.problems().add_blocked(reason);
-        if count == 1 {
+        let problem = traffic.problems().add_blocked(reason);
+        let reason = problem.text;
+        if problem.count == 1 {
             connection_line!(warn, fields, reason, "{}", ProblemKind::Blocked);
         }
 

@@ -59,29 +59,23 @@ fn may_meet(vhost: &str, group: &str) -> bool {
 ///
 /// A counter above zero stays, because the delays that led to the removal of a rate may not have been scraped yet.
 pub(super) fn follow_quotas(throttled: &IntCounterVec, policy: &Policy) {
-    let quotas = || {
-        policy
-            .quotas()
-            .into_iter()
-            .flat_map(|it| it.usage())
-            .map(|(quota, _)| quota)
-    };
-    let denied = || {
-        let all = denials(policy).into_iter().flat_map(|it| it.usage());
-        all.map(|(rule, _)| without_signatures(&rule.text))
-    };
-    let rules = quotas().map(|quota| without_signatures(&quota.rule));
-    let rules = rules.chain(denied());
-    let rules = Vec::from_iter(rules.chain([OTHER.to_owned()]));
+    let quotas = || policy.quotas().into_iter().flat_map(|it| it.usage());
+    let denials = denials(policy).into_iter().flat_map(|it| it.usage());
+    let denied = Vec::from_iter(denials.map(|(rule, _)| without_signatures(&rule.text)));
+
+    let mut rules = Vec::from_iter(quotas().map(|(quota, _)| without_signatures(&quota.rule)));
+    rules.extend_from_slice(&denied);
+    rules.push(OTHER.to_owned());
     remove_unlisted(throttled, "rule", &rules, |count| count == 0.0);
-    for quota in quotas().filter(|quota| quota.amount > 0).take(MAX_QUOTAS) {
+    let limiting = quotas().filter(|(quota, _)| quota.amount > 0);
+    for (quota, _) in limiting.take(MAX_QUOTAS) {
         for event in Restraint::events_of(quota.kind) {
             throttled.with_label_values(&[event, &*without_signatures(&quota.rule)]);
         }
     }
-    for rule in denied().take(MAX_QUOTAS) {
+    for rule in denied.iter().take(MAX_QUOTAS) {
         for event in Restraint::events_of_denial() {
-            throttled.with_label_values(&[event, &*rule]);
+            throttled.with_label_values(&[event, rule]);
         }
     }
 }

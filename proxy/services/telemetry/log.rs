@@ -106,20 +106,13 @@ where
         .with_target(debug::TARGET, Level::TRACE);
 
     match log.format {
-        LogFormat::Text => Box::new(
-            builder
-                .event_format(TextFormat)
-                .finish()
-                .with(ceiling)
-                .with(levels),
-        ),
-        LogFormat::Json => Box::new(
-            builder
-                .json()
-                .flatten_event(true)
-                .finish()
-                .with(ceiling)
-                .with(levels),
-        ),
+        LogFormat::Text => {
+            let text = builder.event_format(TextFormat).finish();
+            Box::new(text.with(ceiling).with(levels))
+        }
+        LogFormat::Json => {
+            let json = builder.json().flatten_event(true).finish();
+            Box::new(json.with(ceiling).with(levels))
+        }
     }
 }

@@ -9,7 +9,7 @@
 
 use std::collections::VecDeque;
 use std::io::{self, Write};
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::Duration;
 use std::{mem, thread};
 
@@ -118,7 +118,7 @@ impl LogQueue {
     pub(super) fn start(&'static self) -> io::Result<()> {
         let thread = thread::Builder::new().name("log".into());
         thread.spawn(|| self.write_lines())?;
-        self.backlog().has_thread = true;
+        lock(&self.backlog).has_thread = true;
         Ok(())
     }
 
@@ -131,19 +131,19 @@ impl LogQueue {
     pub(crate) fn wait_until_written(&self) {
         let is_pending = |backlog: &mut Backlog| !backlog.lines.is_empty();
         let emptied = &self.emptied;
-        drop(emptied.wait_timeout_while(self.backlog(), MAX_WAIT, is_pending));
+        drop(emptied.wait_timeout_while(lock(&self.backlog), MAX_WAIT, is_pending));
     }
 
     /// The number of newly dropped lines, once there is room to report them.
     pub(super) fn take_dropped(&self, urgency: Urgency) -> Option<u64> {
-        let mut backlog = self.backlog();
+        let mut backlog = lock(&self.backlog);
         let share = backlog.share(urgency);
         let is_due = share.dropped > 0 && share.bytes <= share.max_bytes / 2;
         is_due.then(|| mem::take(&mut share.dropped))
     }
 
     fn write_lines(&self) {
-        let mut backlog = self.backlog();
+        let mut backlog = lock(&self.backlog);
         let mut text = Vec::with_capacity(MAX_WRITE);
         loop {
             while let lines @ 1.. = backlog.copy_first_lines(&mut text) {
@@ -151,7 +151,7 @@ impl LogQueue {
                 if io::stderr().write_all(&text).is_err() {
                     DROPPED_LINES.inc_by(lines as u64);
                 }
-                backlog = self.backlog();
+                backlog = lock(&self.backlog);
                 backlog.remove_first_lines(lines);
             }
             self.emptied.notify_all();
@@ -164,7 +164,7 @@ impl LogQueue {
     }
 
     fn push(&self, level: Level, line: Box<[u8]>) -> io::Result<()> {
-        let mut backlog = self.backlog();
+        let mut backlog = lock(&self.backlog);
         if !backlog.has_thread {
             drop(backlog);
             return io::stderr().write_all(&line);
@@ -189,10 +189,6 @@ impl LogQueue {
             self.filled.notify_one();
         }
         Ok(())
-    }
-
-    fn backlog(&self) -> MutexGuard<'_, Backlog> {
-        lock(&self.backlog)
     }
 }
 

@@ -112,10 +112,8 @@ impl RuleMetrics {
             let period = since_start.as_secs() / u64::from(RULE_PERIOD);
             let key = table.key_of(rule, note.direction);
             let age = table.period.saturating_sub(period);
-            if let Some(largest) = table
-                .sizes
-                .get_mut(&key)
-                .and_then(|sizes| sizes.get_mut(age as usize))
+            if let Some(sizes) = table.sizes.get_mut(&key)
+                && let Some(largest) = sizes.get_mut(age as usize)
             {
                 *largest = (*size).max(*largest);
             }
@@ -127,11 +125,8 @@ impl RuleMetrics {
         let mut table = lock(&self.table);
         if let Some(settings) = &self.settings {
             let policy = &settings.current().policy;
-            if table
-                .policy
-                .as_ref()
-                .is_none_or(|known| !Arc::ptr_eq(known, policy))
-            {
+            let is_current = |known| Arc::ptr_eq(known, policy);
+            if !table.policy.as_ref().is_some_and(is_current) {
                 self.replace_rules(&mut table, policy);
             }
         }
@@ -142,12 +137,10 @@ impl RuleMetrics {
     fn replace_rules(&self, table: &mut SeriesTable, policy: &Arc<Policy>) {
         table.collect_sizes();
         let mut dated = std::mem::take(&mut table.dated);
-        let names = policy
-            .usage()
-            .map(|usage| RuleName::of(&usage.limit.rule).to_string());
-        table
-            .dated
-            .extend(names.filter_map(|name| dated.remove_entry(&name)));
+        for usage in policy.usage() {
+            let name = RuleName::of(&usage.limit.rule).to_string();
+            table.dated.extend(dated.remove_entry(&name));
+        }
 
         let mut earlier = std::mem::take(&mut table.sizes);
         for direction in Direction::ALL {
@@ -228,10 +221,8 @@ impl SeriesTable {
 
     fn collect_sizes(&mut self) {
         // If the process was suspended in between, these messages came before that.
-        let since = self
-            .collected
-            .replace(Instant::now())
-            .unwrap_or_else(Instant::now);
+        let now = Instant::now();
+        let since = self.collected.replace(now).unwrap_or(now);
         let Some(policy) = self.policy.clone() else {
             return;
         };

@@ -38,11 +38,8 @@ impl MemoryLimit {
     pub(crate) fn forecast(&self) -> Option<String> {
         let limit = self.container.read_limit()?;
         let idle = Room::at_start(limit.bytes).fitting_clients(self.cost) / 100 * 100;
-        let sending = self
-            .cost
-            .simultaneous_senders(limit.bytes, self.charged_buffers())
-            / 10
-            * 10;
+        let buffers = self.charged_buffers();
+        let sending = self.cost.simultaneous_senders(limit.bytes, buffers) / 10 * 10;
         Some(format!(
             "memory: about {idle} idle clients fit into the limit of {}; about {sending} clients can send at once",
             name(limit)
