@@ -37,17 +37,12 @@ pub struct ListenAddress {
 
 impl fmt::Display for ListenAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            uses_tls,
-            uses_websocket,
-            address,
-        } = self;
-        let scheme = SCHEMES
-            .iter()
-            .find(|scheme| (scheme.1, scheme.2) == (*uses_tls, *uses_websocket));
-        match scheme {
-            Some((scheme, _, _)) if *uses_tls || *uses_websocket => write!(f, "{scheme}{address}"),
-            _ => address.fmt(f),
+        let address = self.address;
+        match (self.uses_tls, self.uses_websocket) {
+            (false, false) => address.fmt(f),
+            (true, false) => write!(f, "tls://{address}"),
+            (false, true) => write!(f, "ws://{address}"),
+            (true, true) => write!(f, "wss://{address}"),
         }
     }
 }

@@ -15,20 +15,10 @@ pub(crate) fn meant(typed: &str, known: &[&'static str]) -> Option<&'static str>
     }
 
     // The likeliest mistakes come first, so that `--max` is the beginning of a name and not a misspelt `--man`.
-    let same_letters = || {
-        known
-            .iter()
-            .copied()
-            .find(|name| words(name).concat() == letters)
-    };
-    let one_slip = || {
-        known
-            .iter()
-            .copied()
-            .find(|name| is_misspelt(&letters, &words(name).concat(), 1))
-    };
-
-    same_letters()
+    let names = || known.iter().copied();
+    let same_letters = names().find(|name| words(name).concat() == letters);
+    let one_slip = || names().find(|name| is_misspelt(&letters, &words(name).concat(), 1));
+    same_letters
         .or_else(|| with_all_words(&typed, known, |typed, word| typed == word))
         .or_else(one_slip)
         .or_else(|| with_all_words(&typed, known, may_stand_for))

@@ -31,30 +31,22 @@ impl TypedFlag {
 }
 
 /// Splits the words of a command line, or of each line of a file.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Splitter {
     /// The value of each flag that may not be repeated, by the listener that it is for.
     given: HashMap<(&'static str, Option<SocketAddr>), String>,
     /// The advice for each unknown name, because a generated file repeats its mistakes.
     advice: HashMap<String, String>,
-    is_for_file: bool,
+    /// The scope of the flags that are advised.
+    scope: FlagScope,
 }
 
 impl Splitter {
-    /// A splitter that advises only the flags of a limits file.
-    pub(super) fn for_file() -> Self {
+    pub(super) fn new(scope: FlagScope) -> Self {
         Self {
-            is_for_file: true,
-            ..Self::default()
-        }
-    }
-
-    /// The scope of the flags that are advised.
-    fn scope(&self) -> FlagScope {
-        if self.is_for_file {
-            FlagScope::LimitsFile
-        } else {
-            FlagScope::CommandLine
+            given: HashMap::new(),
+            advice: HashMap::new(),
+            scope,
         }
     }
 
@@ -68,11 +60,9 @@ impl Splitter {
         let mut faults = Vec::new();
         while let Some(word) = words.next() {
             if word == "--" {
-                faults.extend(
-                    words
-                        .next()
-                        .map(|word| no_flag(&word.to_string_lossy(), self.scope())),
-                );
+                if let Some(word) = words.next() {
+                    faults.push(no_flag(&word.to_string_lossy(), self.scope));
+                }
                 break;
             }
 
@@ -155,16 +145,15 @@ impl Splitter {
                     url if url.contains("://") => without_password(word),
                     name => without_password(name),
                 };
-                let scope = self.scope();
                 if self.advice.len() < MAX_ADVICE {
                     self.advice
                         .entry(name.clone())
-                        .or_insert_with(|| advise(&name, scope));
+                        .or_insert_with(|| advise(&name, self.scope));
                 }
                 let advice = self.advice.get(&name).map_or(SEE_HELP, String::as_str);
                 format!("unknown flag {name:?}: {advice}")
             }
-            Some(word) => no_flag(word, self.scope()),
+            Some(word) => no_flag(word, self.scope),
         }
     }
 }
@@ -241,17 +230,16 @@ fn no_flag(word: &str, scope: FlagScope) -> String {
         ),
         (_, meant) => ("--listen 127.0.0.1:1883", meant),
     };
+    let expected = format!(
+        "expected flags only, such as {example}, and quotation marks around a value with spaces"
+    );
     let advice = match meant {
         Some(meant) => format!("did you mean {}?", meant.flag.name),
         None if scope != FlagScope::LimitsFile && word.chars().all(char::is_alphabetic) => {
             let names = Vec::from_iter(subcommands().iter().map(|it| it.name)).join(", ");
-            format!(
-                "expected flags only, such as {example}, and quotation marks around a value with spaces; or a command as the first word: {names}"
-            )
+            format!("{expected}; or a command as the first word: {names}")
         }
-        None => format!(
-            "expected flags only, such as {example}, and quotation marks around a value with spaces"
-        ),
+        None => expected,
     };
     format!("unexpected argument {:?}: {advice}", without_password(word))
 }

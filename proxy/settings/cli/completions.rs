@@ -68,12 +68,8 @@ complete -F _sizegate sizegate"#
 }
 
 fn zsh(flags: &[Flag], commands: &[Subcommand]) -> String {
-    let described = commands
-        .iter()
-        .map(|it| (it.name, it.meaning))
-        .chain([("help", HELP_MEANING)]);
     let described =
-        described.map(|(name, meaning)| format!("    '{name}:{}'\n", zsh_quoted(meaning)));
+        meanings(commands).map(|(name, meaning)| format!("    '{name}:{}'\n", zsh_quoted(meaning)));
 
     let cases = commands.iter().map(|command| {
         format!(
@@ -145,11 +141,7 @@ fn fish(flags: &[Flag], commands: &[Subcommand]) -> String {
     ];
 
     let is_word = |number: usize| format!("test (count (commandline -opc)) = {number}");
-    let described = commands
-        .iter()
-        .map(|it| (it.name, it.meaning))
-        .chain([("help", HELP_MEANING)]);
-    for (name, meaning) in described {
+    for (name, meaning) in meanings(commands) {
         let when = is_word(1);
         let meaning = fish_quoted(meaning);
         lines.push(format!(
@@ -185,6 +177,12 @@ fn fish_flag(flag: &Flag, when: &str) -> String {
 /// A text for use between single quotation marks.
 fn fish_quoted(text: &str) -> String {
     text.replace('\'', "\\'")
+}
+
+/// The name and the meaning of each subcommand, and of `help`.
+fn meanings(commands: &[Subcommand]) -> impl Iterator<Item = (&str, &str)> {
+    let own = commands.iter().map(|it| (it.name, it.meaning));
+    own.chain([("help", HELP_MEANING)])
 }
 
 fn names(commands: &[Subcommand]) -> String {

@@ -15,7 +15,7 @@ impl Invocation {
     /// Adds the valid flags of a limits file. Describes every error, with its line.
     pub(crate) fn with_limits_file(&self, text: &str) -> (Self, Vec<String>) {
         let mut merged = self.clone();
-        let mut splitter = Splitter::for_file();
+        let mut splitter = Splitter::new(FlagScope::LimitsFile);
         let mut all = Vec::new();
         for (number, text) in (1..).zip(clean(text).lines()) {
             let (flags, mut faults) = match shlex::split(&for_shell(text)) {

@@ -112,7 +112,8 @@ impl Invocation {
 pub(crate) fn read(words: impl Iterator<Item = OsString>) -> (Invocation, Vec<String>) {
     let mut words = words.peekable();
     let help = words.next_if(|word| word == "help").map(|_| HELP.into());
-    let (mut typed, mut faults) = argv::Splitter::default().split(help.into_iter().chain(words));
+    let mut splitter = argv::Splitter::new(FlagScope::CommandLine);
+    let (mut typed, mut faults) = splitter.split(help.into_iter().chain(words));
     faults.extend(aliases::translate(&mut typed).err());
     faults.extend(addresses::imply_tls(&mut typed).err());
     let asks_for_help = typed.iter().any(|typed| typed.flag == HELP);

@@ -183,15 +183,17 @@ pub(crate) fn parse<T: FromArgs>(command: &str, words: &[&str]) -> Result<T, Ear
 
 /// The words that are neither flags nor their values.
 fn arguments<'a>(flags: &[Flag], words: &[&'a str]) -> impl Iterator<Item = &'a str> {
-    let takes_value = |word| flags.iter().any(|it| it.name == word && it.value.is_some());
-    let with_previous = words
-        .iter()
-        .zip([""].into_iter().chain(words.iter().copied()));
+    let previous_words = [""].into_iter().chain(words.iter().copied());
+    let with_previous = words.iter().copied().zip(previous_words);
     with_previous
-        .filter(move |(word, previous)| {
-            !takes_value(*previous) && (**word == "-" || !word.starts_with('-'))
+        .filter(move |&(word, previous)| {
+            !takes_value(flags, previous) && (word == "-" || !word.starts_with('-'))
         })
-        .map(|(word, _)| *word)
+        .map(|(word, _)| word)
+}
+
+fn takes_value(flags: &[Flag], name: &str) -> bool {
+    flags.iter().any(|it| it.name == name && it.value.is_some())
 }
 
 /// The error for a word in the place of the address of a running sizegate, or after that.
@@ -217,11 +219,7 @@ pub(crate) fn wanted_address(typed: &str) -> Result<SocketAddr, String> {
 /// The words of a subcommand as argh needs them. It knows neither `--flag=value`, nor a flag with several values, which
 /// is what a shell makes of `--from *.json`.
 fn for_argh<'a>(command: &str, flags: &[Flag], typed: &[&'a str]) -> Vec<&'a str> {
-    let takes_value = |name: &&str| {
-        flags
-            .iter()
-            .any(|it| it.name == *name && it.value.is_some())
-    };
+    let takes_value = |name: &&str| takes_value(flags, name);
 
     let mut words = Vec::new();
     let mut lists_snapshots = false;

@@ -16,13 +16,9 @@ pub(super) fn warnings(listeners: &[ListenerConfig]) -> Vec<Warning> {
     for (upstream, routes) in by_upstream(listeners) {
         let differ =
             |has: fn(&&ListenerConfig) -> bool| routes.iter().any(has) && !routes.iter().all(has);
-        for (is_mixed, what) in [
-            (differ(|listener| listener.upstream_tls.is_some()), "TLS"),
-            (
-                differ(|listener| listener.proxy_header.is_some()),
-                "a PROXY header",
-            ),
-        ] {
+        let mixes_tls = differ(|listener| listener.upstream_tls.is_some());
+        let mixes_headers = differ(|listener| listener.proxy_header.is_some());
+        for (is_mixed, what) in [(mixes_tls, "TLS"), (mixes_headers, "a PROXY header")] {
             let hint = format!(
                 "is reached both with and without {what}, but a broker's port usually takes only one of these; give each kind a port of its own"
             );
