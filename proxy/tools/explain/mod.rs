@@ -184,11 +184,9 @@ impl Setup {
             };
             // A rule that matches the address shows which protocol is meant.
             answers.sort_by_key(|(answer, _)| !names_address(answer.limit));
-            paragraphs.extend(
-                answers
-                    .iter()
-                    .map(|(answer, protocol)| paragraph(answer, protocol)),
-            );
+            for (answer, protocol) in &answers {
+                paragraphs.push(paragraph(answer, protocol));
+            }
         }
 
         let syntax = syntaxes_of(self.flags.protocol)
@@ -268,22 +266,18 @@ impl Setup {
         message: &MessageNames,
         direction: Direction,
     ) -> Vec<(Explanation<'_>, &'static str)> {
-        let answer = |syntax| {
+        let policy = &self.settings.policy;
+        let mut answers = Vec::new();
+        for syntax in syntaxes_of(self.flags.protocol) {
             let label = match syntax {
                 AddressSyntax::Topic => " (MQTT)",
                 AddressSyntax::Name => " (AMQP 0-9-1)",
                 AddressSyntax::Node => " (AMQP 1.0)",
             };
             let question = self.question(message, direction, syntax);
-            (
-                self.settings
-                    .policy
-                    .explain(&self.declaration.limits, &question),
-                label,
-            )
-        };
+            answers.push((policy.explain(&self.declaration.limits, &question), label));
+        }
 
-        let mut answers = Vec::from_iter(syntaxes_of(self.flags.protocol).into_iter().map(answer));
         if let [_, (amqp091, _), (amqp10, label)] = &mut answers[..]
             && amqp091.limit == amqp10.limit
         {
@@ -322,16 +316,12 @@ impl Setup {
 }
 
 fn paragraph(Explanation { limit, others }: &Explanation<'_>, protocol: &str) -> String {
-    let mut text = match limit.size.0 {
+    let text = match limit.size.0 {
         0 => format!("no limit, set by {}{protocol}", limit.rule),
         size => format!("{size} bytes, set by {}{protocol}", limit.rule),
     };
-    text += &other_lines(
-        others
-            .iter()
-            .map(|(other, reason)| (&*other.rule, reason.as_str())),
-    );
-    text
+    let rules = others.iter();
+    text + &other_lines(rules.map(|(other, reason)| (&*other.rule, reason.as_str())))
 }
 
 /// The lines for the rules of a rate, of connections or of an action that do not apply.
@@ -342,12 +332,8 @@ fn other_rules(choice: &Choice<'_, impl AnyRule>) -> String {
 
 /// One line for each rule that matches, with the reason why it has lost. The others are counted if they are many.
 fn other_lines<'a>(rules: impl Iterator<Item = (&'a str, &'a str)> + Clone) -> String {
-    let is_matching = |reason| Relevance::of(reason) == Relevance::Matching;
-    let are_few = rules
-        .clone()
-        .filter(|&(_, reason)| !is_matching(reason))
-        .count()
-        <= MAX_UNMATCHED;
+    let is_unmatched = |&(_, reason): &(&str, &str)| Relevance::of(reason) != Relevance::Matching;
+    let are_few = rules.clone().filter(is_unmatched).count() <= MAX_UNMATCHED;
 
     let mut lines = Vec::new();
     let mut undecided = BTreeMap::<_, usize>::new();
@@ -360,12 +346,9 @@ fn other_lines<'a>(rules: impl Iterator<Item = (&'a str, &'a str)> + Clone) -> S
         }
     }
 
-    let other_rules = |count| counted(count, "other rule");
-    lines.extend(
-        undecided
-            .into_iter()
-            .map(|(reason, count)| format!("{} {reason}", other_rules(count))),
-    );
+    for (reason, count) in undecided {
+        lines.push(format!("{} {reason}", counted(count, "other rule")));
+    }
     match mismatches {
         0 => {}
         1 => lines.push("1 other rule does not match".to_owned()),

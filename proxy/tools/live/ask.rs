@@ -52,11 +52,6 @@ pub(crate) fn read_or_ask(
     }
 }
 
-/// Asks a running sizegate for its part of `sizegate verify`, as JSON.
-pub(crate) fn ask_for_checks(listen: Option<&str>) -> Result<String, EarlyExit> {
-    Instance::find("verify", listen)?.json(LiveQuestion::Checks)
-}
-
 /// The suggestion of some snapshots, or else of a running sizegate. Returns the file, and the remarks for standard error.
 pub(crate) fn ask_for_suggestion(
     listen: Option<&str>,

@@ -10,10 +10,10 @@ use tokio::task::spawn_blocking;
 use crate::services::Services;
 use crate::services::brokers::{RepeatedCut, RuleUse};
 use crate::services::names::without_signatures;
-use crate::services::traffic::ProblemReport;
+use crate::services::traffic::{Load, ProblemReport};
 use crate::tools::report::collect::{Suggestion, full_report};
 use crate::tools::report::observed::{Observed, Oversized};
-use crate::tools::report::{FullReport, RuleReport, VolumeReport};
+use crate::tools::report::{FullReport, RuleReport};
 use crate::tools::shared::draft::size_text;
 use crate::tools::shared::state_caveats;
 use crate::tools::snapshot;
@@ -84,8 +84,6 @@ impl Facts {
         });
 
         Observed {
-            sources: Vec::new(),
-            warnings: Vec::new(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             listen: self.listen.clone(),
             // A slot may begin while the tables are copied. The uptime is read after the timeline, so that no slot
@@ -105,16 +103,14 @@ impl Facts {
             clients: traffic.clients_with_largest(),
             users: traffic.users(),
             classes,
-            earlier_classes: Vec::new(),
             deliveries: brokers.share_limits(traffic.deliveries()),
-            window: None,
-            has_only_peaks: false,
             job_copies,
             oversized: oversized.collect(),
             largest: traffic.largest(),
             problems,
             rules,
             unlisted_rules,
+            ..Observed::default()
         }
     }
 
@@ -138,7 +134,7 @@ impl Facts {
 
     /// The first [`MAX_RULES`] rules, and the number of further ones. Those that were exceeded come first.
     fn rules(&self, policy: &Policy) -> (Vec<RuleReport>, usize) {
-        let volume = |Volume { messages, bytes }| VolumeReport { messages, bytes };
+        let volume = |Volume { messages, bytes }| Load { messages, bytes };
         let dated = self.services.dated_sizes();
         let size_rule = |usage: RuleUsage<'_>| RuleReport {
             rule: usage.limit.rule.to_string(),

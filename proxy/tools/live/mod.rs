@@ -15,4 +15,4 @@ pub(crate) mod socket {
 #[cfg(all(test, target_os = "linux", not(portable)))]
 mod tests;
 
-pub(crate) use ask::{ask_for_checks, ask_for_snapshot, ask_for_suggestion};
+pub(crate) use ask::{ask_for_snapshot, ask_for_suggestion};

@@ -18,7 +18,7 @@ use crate::tools::shared::watch_time::Tightening;
 
 /// The notes on a change, for the nodes that have made these observations.
 pub(super) fn of(change: &PlannedChange, observed: &[&Observed]) -> Vec<String> {
-    let mut notes = Vec::from_iter(about_flags(change, observed).map(str::to_owned));
+    let mut notes = about_flags(change, observed);
     for observed in observed {
         notes.extend(about_broker(change, observed));
         notes.extend(about_workers(change, observed));
@@ -31,27 +31,21 @@ pub(super) fn of(change: &PlannedChange, observed: &[&Observed]) -> Vec<String> 
 }
 
 /// The signs that the file is not the intended one. `--strict` fails on each.
-pub(super) fn warnings(
-    PlannedChange { now, then, .. }: &PlannedChange,
-) -> impl Iterator<Item = &'static str> {
+pub(super) fn warnings(PlannedChange { now, then, .. }: &PlannedChange) -> Vec<&'static str> {
     let [had_default, has_default] = [now, then].map(|it| it.line.flags.max_message_size.0 > 0);
-    let warnings = [
-        (
-            then.line.typed.iter().all(|it| it.line.is_none()),
-            "The file is empty. With kubectl exec or docker exec, standard input needs -i.",
-        ),
-        (
-            had_default && !has_default,
-            "This file removes the default limit.",
-        ),
-        (
-            had_default && has_default && then.is_dry_run() && !now.is_dry_run(),
-            "This file suspends the default limit and all rules with --dry-run.",
-        ),
-    ];
+
+    let mut warnings = Vec::new();
+    if then.line.typed.iter().all(|it| it.line.is_none()) {
+        warnings
+            .push("The file is empty. With kubectl exec or docker exec, standard input needs -i.");
+    }
+    if had_default && !has_default {
+        warnings.push("This file removes the default limit.");
+    }
+    if had_default && has_default && then.is_dry_run() && !now.is_dry_run() {
+        warnings.push("This file suspends the default limit and all rules with --dry-run.");
+    }
     warnings
-        .into_iter()
-        .filter_map(|(applies, text)| applies.then_some(text))
 }
 
 /// How the file may refuse messages that pass today, also those that were never seen.
@@ -137,10 +131,9 @@ fn about_broker(change: &PlannedChange, observed: &Observed) -> Vec<String> {
         let note = &class.largest;
         let own = change.then.send_limit(&class.largest);
         let Some(size) = class.broker_limit else {
-            let is_new = || change.now.send_limit(note).size != own.size;
-            notes.extend(
-                (needs_reminder(class, own.size.0) && is_new()).then(|| REMINDER.to_owned()),
-            );
+            if needs_reminder(class, own.size.0) && change.now.send_limit(note).size != own.size {
+                notes.push(REMINDER.to_owned());
+            }
             continue;
         };
 
@@ -157,15 +150,11 @@ fn about_broker(change: &PlannedChange, observed: &Observed) -> Vec<String> {
         let limits = note.limits(change.then.judge.policy());
         let others = applicable_limits(&limits, Direction::ToBroker)
             .take_while(|_| note.syntax == AddressSyntax::Topic);
-        for Limit { rule, .. } in [&own]
-            .into_iter()
-            .chain(others)
-            .filter(|limit| {
-                limit.size.0 > size
-                    && !rules.serves_others(&limit.rule, None, protocol_of(note.syntax))
-            })
-            .take(MAX_ABOVE_BROKER)
-        {
+        let is_above_broker = |limit: &&Limit| {
+            limit.size.0 > size && !rules.serves_others(&limit.rule, None, protocol_of(note.syntax))
+        };
+        let above_broker = [&own].into_iter().chain(others).filter(is_above_broker);
+        for Limit { rule, .. } in above_broker.take(MAX_ABOVE_BROKER) {
             if named.insert(rule.clone()) {
                 notes.push(format!(
                     "{rule} permits more than the broker's own limit of {size} bytes."
@@ -177,57 +166,38 @@ fn about_broker(change: &PlannedChange, observed: &Observed) -> Vec<String> {
     notes
 }
 
-fn about_flags(
-    change: &PlannedChange,
-    observed: &[&Observed],
-) -> impl Iterator<Item = &'static str> {
-    let (now, then) = (&change.now.line, &change.then.line);
-    let has_problem = |kind| {
-        observed
-            .iter()
-            .flat_map(|process| &process.problems)
-            .any(|problem| problem.is(&kind))
-    };
+fn about_flags(change: &PlannedChange, observed: &[&Observed]) -> Vec<String> {
+    let (now, then) = (&change.now.line.flags, &change.then.line.flags);
+    let is_undated = |process: &&Observed| process.has_only_peaks && process.window.is_some();
+    let has_problem = |kind| observed.iter().any(|process| process.has_problem(&kind));
+    let has_unreadable_clients =
+        has_problem(ProblemKind::Malformed) || has_problem(ProblemKind::UnknownForwarded);
 
-    let notes = [
-        (
-            observed
-                .iter()
-                .any(|process| process.has_only_peaks && process.window.is_some()),
-            UNDATED,
-        ),
-        (
-            change.replaces_flags,
-            "As the file asks, it replaces --max-message-size, --limit and --group on the command line.",
-        ),
-        (
-            then.flags.dry_run,
+    let mut notes = Vec::new();
+    if observed.iter().any(is_undated) {
+        notes.push(UNDATED);
+    }
+    if change.replaces_flags {
+        notes.push("As the file asks, it replaces --max-message-size, --limit and --group on the command line.");
+    }
+    if then.dry_run {
+        notes.push(
             "With --dry-run nothing is refused. The limits are judged as if they were enforced.",
-        ),
-        (
-            now.flags.dry_run && !then.flags.dry_run,
-            "The file ends a dry run, in which every message passes.",
-        ),
-        (
-            !then.flags.rate.is_empty() || !then.flags.connections.is_empty(),
-            "Not judged: rates and connection limits (--rate, --connections).",
-        ),
-        (
-            now.flags.max_control_size != then.flags.max_control_size
-                || has_problem(ProblemKind::ControlOversize),
-            "Not judged: packets that are not messages, for which any limit enforces --max-control-size.",
-        ),
-        (
-            change.now.judge.policy().only_observes()
-                && (has_problem(ProblemKind::Malformed)
-                    || has_problem(ProblemKind::UnknownForwarded)),
-            "Not judged: clients whose data sizegate cannot read. A limit closes them, and sizegate top lists them.",
-        ),
-    ];
+        );
+    } else if now.dry_run {
+        notes.push("The file ends a dry run, in which every message passes.");
+    }
 
-    notes
-        .into_iter()
-        .filter_map(|(applies, note)| applies.then_some(note))
+    if !then.rate.is_empty() || !then.connections.is_empty() {
+        notes.push("Not judged: rates and connection limits (--rate, --connections).");
+    }
+    if now.max_control_size != then.max_control_size || has_problem(ProblemKind::ControlOversize) {
+        notes.push("Not judged: packets that are not messages, for which any limit enforces --max-control-size.");
+    }
+    if change.now.judge.policy().only_observes() && has_unreadable_clients {
+        notes.push("Not judged: clients whose data sizegate cannot read. A limit closes them, and sizegate top lists them.");
+    }
+    notes.into_iter().map(str::to_owned).collect()
 }
 
 /// An operator who has mended these learns of the others then.

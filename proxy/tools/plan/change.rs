@@ -56,24 +56,14 @@ impl PlannedChange {
         let now = CompiledLimits::new(&line, &Ok(file.clone().unwrap_or_default()))
             .map_err(|error| unusable(&error))?;
 
-        let replaces_flags = file.is_none()
-            && new
-                .text
-                .as_ref()
-                .is_ok_and(|text| text.contains(REPLACES_FLAGS));
-        let is_replaced = |word: &str| {
-            replaces_flags
-                && word
-                    .split_once('=')
-                    .is_some_and(|(flag, _)| SEND_LIMITS.contains(&flag))
+        let asks_to_replace = |text: &Arc<str>| text.contains(REPLACES_FLAGS);
+        let replaces_flags = file.is_none() && new.text.as_ref().is_ok_and(asks_to_replace);
+        let is_replaced = |word: &str| match word.split_once('=') {
+            Some((flag, _)) => replaces_flags && SEND_LIMITS.contains(&flag),
+            None => false,
         };
-
-        let (mut line, _) = cli::read(
-            flags
-                .iter()
-                .filter(|flag| !is_replaced(flag))
-                .map(Into::into),
-        );
+        let kept = flags.iter().filter(|flag| !is_replaced(flag));
+        let (mut line, _) = cli::read(kept.map(Into::into));
         line.flags.limits_file = Some(new.path.to_owned());
 
         // The names in the notes have no signatures either.

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gate::Direction;
 use gate::internal::RuleName;
 use serde::Serialize;
 
@@ -74,10 +73,7 @@ pub(super) fn edits(change: &PlannedChange) -> Vec<FlagEdit> {
 fn values(limits: &CompiledLimits) -> BTreeMap<String, BTreeSet<String>> {
     let mut values = BTreeMap::<_, BTreeSet<_>>::new();
     let mut size_flags = BTreeSet::new();
-    for rule in Direction::ALL
-        .into_iter()
-        .flat_map(|direction| limits.rules.of(direction))
-    {
+    for rule in limits.rules.sent.iter().chain(&limits.rules.received) {
         let (RuleName::Default(flag) | RuleName::Rule { flag, .. } | RuleName::Other(flag)) =
             RuleName::of(&rule.limit().rule);
         size_flags.insert(flag);
@@ -90,12 +86,8 @@ fn values(limits: &CompiledLimits) -> BTreeMap<String, BTreeSet<String>> {
             .or_insert_with(|| [size_text(rule.limit().size.0)].into());
     }
 
-    for typed in limits
-        .line
-        .typed
-        .iter()
-        .filter(|it| !size_flags.contains(it.flag))
-    {
+    let all_typed = limits.line.typed.iter();
+    for typed in all_typed.filter(|it| !size_flags.contains(it.flag)) {
         let value = typed.value.as_deref().unwrap_or("on");
         let (name, value) = match value.rsplit_once('=') {
             // Its selectors may contain the subject of a certificate.

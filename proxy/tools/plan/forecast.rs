@@ -20,14 +20,15 @@ use super::denied::{self, DeniedClient};
 use super::edits::{FlagEdit, edits};
 use super::hidden::{Doubts, HiddenMessages, Reach, compare};
 use super::outranked::{self, Outranking};
-use crate::services::traffic::{Note, Peaks, Sighting, SizeClass, smallest_similar};
+use crate::services::traffic::sizes::replay::sightings;
+use crate::services::traffic::{Note, Sighting, SizeClass, smallest_similar};
 use crate::settings::cli::EarlyExit;
 use crate::tools::report::marks::are_several;
 use crate::tools::report::observed::Observed;
 use crate::tools::shared::broker_side::only_delivered;
 use crate::tools::shared::text::is_near;
 use crate::tools::shared::{state_caveats, watch_time};
-use crate::tools::snapshot::Process;
+use crate::tools::snapshot::{NodeLimits, Process};
 
 /// The result. The fields are the keys of `--json`, and each list of rows has the largest first.
 #[derive(Debug, Default, Serialize)]
@@ -79,6 +80,7 @@ pub(super) enum Outlook {
 
 /// The processes that have the same limits today.
 struct NodeGroup<'a> {
+    limits: &'a NodeLimits,
     change: PlannedChange,
     observed: Vec<&'a Observed>,
 }
@@ -103,31 +105,20 @@ pub(super) struct ForecastRow<'a> {
 
 impl<'a> Forecast<'a> {
     pub(super) fn new(file: &NewFile<'_>, processes: &'a [Process]) -> Result<Self, EarlyExit> {
-        let mut by_limits = Vec::<(&Process, Vec<&Observed>)>::new();
+        let mut groups = Vec::<NodeGroup<'_>>::new();
         for process in processes {
-            match by_limits
-                .iter_mut()
-                .find(|(first, _)| first.limits == process.limits)
-            {
-                Some((_, observed)) => observed.push(&process.observed),
-                None => by_limits.push((process, vec![&process.observed])),
+            match groups.iter_mut().find(|it| *it.limits == process.limits) {
+                Some(group) => group.observed.push(&process.observed),
+                None => groups.push(NodeGroup {
+                    limits: &process.limits,
+                    change: PlannedChange::new(process, file)?,
+                    observed: vec![&process.observed],
+                }),
             }
         }
 
-        let groups = by_limits.into_iter().map(|(first, observed)| {
-            Ok(NodeGroup {
-                change: PlannedChange::new(first, file)?,
-                observed,
-            })
-        });
-        let groups = groups.collect::<Result<Vec<_>, EarlyExit>>()?;
-
-        let clients = || {
-            processes
-                .iter()
-                .flat_map(|process| process.observed.notes())
-                .map(|note| &note.client)
-        };
+        let observed = || processes.iter().map(|process| &process.observed);
+        let clients = || observed().flat_map(Observed::notes).map(|it| &it.client);
         let sources = processes.iter().map(|it| &it.source);
         let mut forecast = Self {
             nodes: HashSet::<_>::from_iter(sources.clone().map(|it| &it.node)).len(),
@@ -142,13 +133,7 @@ impl<'a> Forecast<'a> {
         forecast.judge_hidden(&groups, &matched);
         forecast.judge_denials(&groups);
 
-        let sent = Vec::from_iter(processes.iter().flat_map(|process| {
-            process
-                .observed
-                .classes
-                .iter()
-                .chain(&process.observed.earlier_classes)
-        }));
+        let sent = Vec::from_iter(observed().flat_map(Observed::all_sent));
         for group in &groups {
             forecast.describe(group, &sent);
         }
@@ -168,8 +153,8 @@ impl<'a> Forecast<'a> {
     /// Makes the rows, and returns the new rules that decide on a listed message.
     fn judge_listed(&mut self, groups: &[NodeGroup<'a>]) -> HashSet<Arc<str>> {
         let mut matched = HashSet::new();
-        for NodeGroup { change, observed } in groups {
-            for observed in observed {
+        for group in groups {
+            for observed in &group.observed {
                 // The tables of one process share many notes.
                 let mut seen = HashSet::new();
                 for (it, last_seen) in listed(observed) {
@@ -182,7 +167,7 @@ impl<'a> Forecast<'a> {
                         it.syntax,
                         it.verdict,
                     )) {
-                        matched.insert(self.judge(it, last_seen, observed, change));
+                        matched.insert(self.judge(it, last_seen, observed, &group.change));
                     }
                 }
             }
@@ -221,33 +206,24 @@ impl<'a> Forecast<'a> {
         let refusing = HashSet::<&str>::from_iter(self.newly_refused.iter().map(|row| &*row.rule));
         let mut doubts = Doubts::new();
         let mut reaches = BTreeMap::<_, Vec<_>>::new();
-        for group @ NodeGroup { change, observed } in groups {
+        for group in groups {
+            let (change, observed) = (&group.change, &group.observed);
             for direction in Direction::ALL {
                 let comparison = compare(&change.now, &change.then, direction);
                 self.changes
                     .extend(comparison.is_reordered().then(FlagEdit::of_order));
-                let notes = observed
-                    .iter()
-                    .flat_map(|process| listed(process))
-                    .map(|(note, _)| note);
-                outranked::find(
-                    change,
-                    &comparison,
-                    direction,
-                    notes,
-                    &mut self.outranked_for,
-                );
+                let messages = observed.iter().flat_map(|process| listed(process));
+                let notes = messages.map(|(note, _)| note);
+                let found = &mut self.outranked_for;
+                outranked::find(change, &comparison, direction, notes, found);
 
                 let mut rules = new_rules(group, direction);
                 rules.retain(|it| !matched.contains(&it.limit().rule));
 
                 for observed in observed {
                     let hidden = HiddenMessages::new(observed, direction, change);
-                    hidden.doubt(
-                        &comparison,
-                        |limit| !refusing.contains(&*limit.rule),
-                        &mut doubts,
-                    );
+                    let is_open = |limit: &Limit| !refusing.contains(&*limit.rule);
+                    hidden.doubt(&comparison, is_open, &mut doubts);
                     for (rule, reach) in rules.iter().zip(hidden.reach(&comparison, &rules)) {
                         reaches
                             .entry(rule.limit().rule.to_string())
@@ -271,19 +247,17 @@ impl<'a> Forecast<'a> {
 
         for (rule, winners) in &self.outranked_for {
             self.unknown_rules.remove(rule);
-            self.outranked_rules.extend(
-                winners
-                    .keys()
-                    .next()
-                    .map(|winner| (rule.clone(), winner.clone())),
-            );
+            if let Some(winner) = winners.keys().next() {
+                self.outranked_rules.insert(rule.clone(), winner.clone());
+            }
         }
     }
 
     fn judge_denials(&mut self, groups: &[NodeGroup<'a>]) {
         let mut uncertain = HashSet::new();
-        for NodeGroup { change, observed } in groups {
-            for observed in observed {
+        for group in groups {
+            let change = &group.change;
+            for observed in &group.observed {
                 uncertain.extend(denied::uncertain_rules(change, observed));
                 self.newly_denied.extend(denied::clients(change, observed));
                 self.doubts
@@ -305,11 +279,13 @@ impl<'a> Forecast<'a> {
     }
 
     /// Adds the changes and the notes. `sent` has the classes of all nodes.
-    fn describe(&mut self, NodeGroup { change, observed }: &NodeGroup<'_>, sent: &[&SizeClass]) {
+    fn describe(&mut self, group: &NodeGroup<'_>, sent: &[&SizeClass]) {
+        let (change, observed) = (&group.change, &group.observed);
         self.changes.extend(edits(change));
-        self.warnings.extend(caveats::warnings(change));
-        self.notes
-            .extend(caveats::warnings(change).map(String::from));
+        for warning in caveats::warnings(change) {
+            self.warnings.insert(warning);
+            self.notes.insert(warning.to_owned());
+        }
         self.notes.extend(caveats::of(change, observed));
 
         if self.short_watch.is_none()
@@ -362,10 +338,8 @@ impl<'a> Forecast<'a> {
 
         let now = (!change.now.is_dry_run()).then(|| change.now.judge.limit(note));
         let row = || ForecastRow::new(note, last_seen, now.as_ref(), &then);
-        match (
-            now.as_ref().is_none_or(|limit| limit.allows(size)),
-            then.allows(size),
-        ) {
+        let passes_today = now.as_ref().is_none_or(|limit| limit.allows(size));
+        match (passes_today, then.allows(size)) {
             (true, false) if then.allows(accepted_size(note, observed)) => {}
             (true, false) => self.newly_refused.push(row()),
             (false, true) => self.newly_permitted.push(row()),
@@ -410,33 +384,15 @@ impl<'a> ForecastRow<'a> {
 }
 
 /// The size rules that the file adds. A rule that has applied and only gets another size is not new.
-fn new_rules<'g>(
-    NodeGroup { change, observed }: &'g NodeGroup<'_>,
-    direction: Direction,
-) -> Vec<&'g Rule> {
-    let in_force = HashSet::<&str>::from_iter(
-        change
-            .now
-            .rules
-            .of(direction)
-            .iter()
-            .map(|it| &*it.limit().rule),
-    );
-    let applied = observed
-        .iter()
-        .flat_map(|process| &process.rules)
-        .filter(|rule| rule.has_applied);
+fn new_rules<'g>(group: &'g NodeGroup<'_>, direction: Direction) -> Vec<&'g Rule> {
+    let [now, then] = [&group.change.now, &group.change.then].map(|it| it.rules.of(direction));
+    let in_force = HashSet::<&str>::from_iter(now.iter().map(|it| &*it.limit().rule));
+    let reported = group.observed.iter().flat_map(|process| &process.rules);
+    let applied = reported.filter(|rule| rule.has_applied);
     let applied = HashSet::<RuleName<'_>>::from_iter(applied.map(|rule| RuleName::of(&rule.rule)));
 
     let is_new = |text: &str| !in_force.contains(text) && !applied.contains(&RuleName::of(text));
-    Vec::from_iter(
-        change
-            .then
-            .rules
-            .of(direction)
-            .iter()
-            .filter(|it| is_new(&it.limit().rule)),
-    )
+    Vec::from_iter(then.iter().filter(|it| is_new(&it.limit().rule)))
 }
 
 /// The size up to which the broker may have taken messages like that of a note. Only the classes know its limit.
@@ -465,13 +421,7 @@ fn listed(observed: &Observed) -> impl Iterator<Item = (&Note, Instant)> {
             peak.is_within(time) && observed.classes_of(note.direction).iter().any(holds)
         })
     };
-    let peaks = observed
-        .clients
-        .iter()
-        .map(|it| &it.peaks)
-        .chain(observed.users.iter().map(|it| &it.peaks));
-    let peaks = peaks
-        .flat_map(Peaks::sightings)
+    let peaks = sightings(&observed.clients, &observed.users)
         .filter(is_recent)
         .map(|it| (&*it.note, it.last_seen));
     let classes = observed.classes.iter().chain(&observed.deliveries);

@@ -86,12 +86,8 @@ impl<'a> HiddenMessages<'a> {
                 || class.first_reloads != self.observed.reloads
         };
 
-        self.doubt_classes(
-            comparison,
-            &Vec::from_iter(self.classes()),
-            &is_open,
-            doubts,
-        );
+        let classes = Vec::from_iter(self.classes());
+        self.doubt_classes(comparison, &classes, &is_open, doubts);
 
         if now.is_dry_run() {
             // If the dry run continues, only its new rules can cause a doubt.
@@ -104,12 +100,9 @@ impl<'a> HiddenMessages<'a> {
             let is_open =
                 |limit: &Limit| is_open(limit) && !tried.contains(&RuleName::of(&limit.rule));
             let classes = Vec::from_iter(self.classes().filter(had_no_limit));
-            self.doubt_classes(
-                &compare(&CompiledLimits::none(), then, self.direction),
-                &classes,
-                &is_open,
-                doubts,
-            );
+            let no_limits = CompiledLimits::none();
+            let from_none = compare(&no_limits, then, self.direction);
+            self.doubt_classes(&from_none, &classes, &is_open, doubts);
         }
     }
 
@@ -151,46 +144,34 @@ impl<'a> HiddenMessages<'a> {
                 continue;
             }
 
+            let hides_clients = class.hidden.user || class.hidden.client || class.hidden.vhost;
             let parts = match &*suspects {
-                Some(clients)
-                    if !messages.hidden.aliases
-                        && (class.hidden.user || class.hidden.client || class.hidden.vhost) =>
-                {
-                    Vec::from_iter(
-                        clients
-                            .iter()
-                            .filter_map(|client| self.part_of(class, &messages, client)),
-                    )
+                Some(clients) if hides_clients && !messages.hidden.aliases => {
+                    let part = |client: &&'a Peak| self.part_of(class, &messages, client);
+                    clients.iter().filter_map(part).collect()
                 }
                 _ => vec![(messages, largest)],
             };
 
             for (messages, largest) in parts {
                 for lowering in lowerings(&messages, largest, doubts) {
-                    doubts.insert(
-                        Arc::clone(&lowering.limit.rule),
-                        reason(&lowering, class, &messages),
-                    );
+                    let rule = Arc::clone(&lowering.limit.rule);
+                    doubts.insert(rule, reason(&lowering, class, &messages));
                 }
             }
         }
     }
 
     /// What is known about each of these rules. A generated file may have too many to try, and the others stay unknown.
-    pub(super) fn reach(
-        &self,
-        comparison: &Comparison<'_>,
-        rules: &[&Rule],
-    ) -> impl Iterator<Item = Reach> {
+    pub(super) fn reach(&self, comparison: &Comparison<'_>, rules: &[&Rule]) -> Vec<Reach> {
         let rows = 1 + self.observed.classes_of(self.direction).len() + self.observed.clients.len();
-        let tried = rules
-            .chunks(1 + MAX_TRIES / rows)
-            .next()
-            .map(|first| self.try_rules(comparison, first));
-        tried
-            .into_iter()
-            .flatten()
-            .chain(std::iter::repeat_with(|| Reach::Unknown))
+        let Some(first) = rules.chunks(1 + MAX_TRIES / rows).next() else {
+            return Vec::new();
+        };
+
+        let mut found = self.try_rules(comparison, first);
+        found.resize_with(rules.len(), || Reach::Unknown);
+        found
     }
 
     fn try_rules(&self, comparison: &Comparison<'_>, rules: &[&Rule]) -> Vec<Reach> {
@@ -203,11 +184,8 @@ impl<'a> HiddenMessages<'a> {
                     .zip(&mut matches)
                     .filter(|(_, is_matched)| !**is_matched)
                     .unzip();
-                for (reach, flag) in comparison
-                    .reach(open.into_iter(), &messages)
-                    .into_iter()
-                    .zip(flags)
-                {
+                let reaches = comparison.reach(open.into_iter(), &messages);
+                for (reach, flag) in reaches.into_iter().zip(flags) {
                     *flag = !matches!(reach, RuleReach::Unmatched);
                 }
             }
@@ -222,20 +200,14 @@ impl<'a> HiddenMessages<'a> {
             _ => in_class.clone(),
         };
         let both = in_class.into_iter().zip(of_client);
-        let mut found = Vec::from_iter(both.map(|pair| {
-            if pair == (true, true) {
-                Reach::Unknown
-            } else {
-                Reach::Unmatched
-            }
+        let mut found = Vec::from_iter(both.map(|pair| match pair {
+            (true, true) => Reach::Unknown,
+            _ => Reach::Unmatched,
         }));
 
-        for note in self
-            .observed
-            .notes()
-            .chain(self.classes().map(|class| &class.largest))
-            .filter(|note| note.direction == self.direction)
-        {
+        let of_classes = self.classes().map(|class| &class.largest);
+        let notes = self.observed.notes().chain(of_classes);
+        for note in notes.filter(|note| note.direction == self.direction) {
             let open = rules
                 .iter()
                 .copied()
@@ -243,11 +215,8 @@ impl<'a> HiddenMessages<'a> {
                 .take(MAX_RANKED)
                 .filter(|(_, reach)| **reach == Reach::Unknown);
             let (open, results): (Vec<&Rule>, Vec<_>) = open.unzip();
-            for (reach, result) in comparison
-                .reach(open.into_iter(), &noted(note))
-                .into_iter()
-                .zip(results)
-            {
+            let reaches = comparison.reach(open.into_iter(), &noted(note));
+            for (reach, result) in reaches.into_iter().zip(results) {
                 if let RuleReach::Outranked(winner) = reach {
                     *result = Reach::Outranked(Arc::clone(&winner.rule));
                 }
@@ -323,20 +292,17 @@ impl<'a> HiddenMessages<'a> {
         let is_member = (all.hidden.user || note.client.user == class.largest.client.user)
             && (all.hidden.vhost || who.vhost == all.who.vhost)
             && (all.hidden.client || who.client == all.who.client);
-        (is_member && note.size >= class.smallest).then(|| {
-            let hidden = HiddenNames {
-                peer: all.hidden.peer,
-                ..note.hidden_names()
-            };
-            (
-                PartlyKnown {
-                    who,
-                    hidden,
-                    ..all.clone()
-                },
-                note.size.min(class.accepted_size()),
-            )
-        })
+        if !is_member || note.size < class.smallest {
+            return None;
+        }
+
+        let mut part = all.clone();
+        part.who = who;
+        part.hidden = HiddenNames {
+            peer: all.hidden.peer,
+            ..note.hidden_names()
+        };
+        Some((part, note.size.min(class.accepted_size())))
     }
 
     /// Any message of the client of a note, in each protocol of the site.
@@ -360,11 +326,8 @@ impl<'a> HiddenMessages<'a> {
     /// The largest messages of each client; none if the table may have lost a client.
     fn all_clients(&self) -> Option<impl Iterator<Item = &'a Peak>> {
         let clients = &self.observed.clients;
-        (clients.len() < MOST_CLIENTS).then(|| {
-            clients
-                .iter()
-                .filter_map(|row| row.peaks.of(self.direction))
-        })
+        let peaks = clients.iter().filter_map(|it| it.peaks.of(self.direction));
+        (clients.len() < MOST_CLIENTS).then_some(peaks)
     }
 
     /// Whether an older snapshot knows nothing of some deliveries.

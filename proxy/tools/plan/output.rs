@@ -1,9 +1,10 @@
 //! A forecast as text for a terminal.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use unicode_width::UnicodeWidthStr;
 
+use super::edits::FlagEdit;
 use super::forecast::{Forecast, ForecastRow, Outlook};
 use crate::settings::cli::counted;
 use crate::tools::report::marks::NO_USER;
@@ -17,12 +18,9 @@ use crate::tools::shared::watch_time;
 pub(super) fn text(forecast: &Forecast<'_>) -> String {
     let mut parts = vec![changes(forecast), watched(forecast), denied(forecast)];
     if forecast.has_traffic {
-        let rules = |title, rules: &mut dyn Iterator<Item = &String>| {
-            lines(&TitledTable::new(
-                title,
-                [RULE],
-                rules.map(|it| [it.clone()]),
-            ))
+        let rules = |title, rules: &BTreeSet<String>| {
+            let cells = rules.iter().map(|rule| [rule.clone()]);
+            lines(&TitledTable::new(title, [RULE], cells))
         };
         let notes = forecast.notes.iter().filter(|note| {
             !forecast.warnings.contains(note.as_str())
@@ -41,7 +39,7 @@ pub(super) fn text(forecast: &Forecast<'_>) -> String {
             rows(forecast, "NEWLY PERMITTED", &forecast.newly_permitted),
             rules(
                 "NEW RULES THAT MATCH NOTHING SEEN",
-                &mut forecast.unmatched_rules.iter(),
+                &forecast.unmatched_rules,
             ),
             lines(&TitledTable::new(
                 "NEW RULES THAT MATCH, BUT DO NOT APPLY",
@@ -50,7 +48,7 @@ pub(super) fn text(forecast: &Forecast<'_>) -> String {
             )),
             rules(
                 "NEW RULES WHOSE MESSAGES ARE UNKNOWN",
-                &mut forecast.unknown_rules.iter(),
+                &forecast.unknown_rules,
             ),
             at_most(MAX_ROWS, notes.cloned()),
         ]);
@@ -58,32 +56,20 @@ pub(super) fn text(forecast: &Forecast<'_>) -> String {
 
     parts.push(verdict(forecast));
     parts.retain(|lines| !lines.is_empty());
-    Vec::from_iter(
-        parts
-            .join(&String::new())
-            .iter()
-            .map(|line| printable(line)),
-    )
-    .join("\n")
+    let lines = parts.join(&String::new());
+    Vec::from_iter(lines.iter().map(|line| printable(line))).join("\n")
 }
 
 fn changes(forecast: &Forecast<'_>) -> Vec<String> {
-    let width = forecast
-        .changes
-        .iter()
-        .take(MAX_ROWS)
-        .map(|it| it.flag.width())
-        .max();
-    let lines = forecast
-        .changes
-        .iter()
-        .map(|it| format!("{}  {}", padded(&it.flag, width.unwrap_or(0)), it.text()));
-    let none = width.is_none().then(|| "none".to_owned());
-    [
-        vec!["CHANGES".to_owned()],
-        at_most(MAX_ROWS, lines.chain(none)),
-    ]
-    .concat()
+    let shown = forecast.changes.iter().take(MAX_ROWS);
+    let Some(width) = shown.map(|it| it.flag.width()).max() else {
+        return vec!["CHANGES".to_owned(), "none".to_owned()];
+    };
+
+    let line = |edit: &FlagEdit| format!("{}  {}", padded(&edit.flag, width), edit.text());
+    let mut lines = vec!["CHANGES".to_owned()];
+    lines.extend(at_most(MAX_ROWS, forecast.changes.iter().map(line)));
+    lines
 }
 
 fn denied(forecast: &Forecast<'_>) -> Vec<String> {
@@ -121,23 +107,17 @@ fn outranked(forecast: &Forecast<'_>) -> Vec<[String; 2]> {
 
 fn watched(forecast: &Forecast<'_>) -> Vec<String> {
     let verb = if forecast.nodes == 1 { "has" } else { "have" };
-    let nodes = format!(
-        "{} {verb} watched for {}.",
-        counted(forecast.nodes, "node"),
-        watch_time::text(forecast.watched_seconds)
-    );
-    [nodes]
-        .into_iter()
-        .chain(forecast.window.map(window_text))
-        .collect()
+    let nodes = counted(forecast.nodes, "node");
+    let time = watch_time::text(forecast.watched_seconds);
+    let mut lines = vec![format!("{nodes} {verb} watched for {time}.")];
+    lines.extend(forecast.window.map(window_text));
+    lines
 }
 
 fn verdict(forecast: &Forecast<'_>) -> Vec<String> {
     let doubts = |start| {
-        at_most(
-            MAX_EXAMPLES,
-            forecast.doubts.iter().map(|it| format!("{start}: {it}")),
-        )
+        let lines = forecast.doubts.iter().map(|it| format!("{start}: {it}"));
+        at_most(MAX_EXAMPLES, lines)
     };
     let mut lines = match forecast.verdict {
         Outlook::Pass => {
@@ -196,35 +176,24 @@ fn rows(forecast: &Forecast<'_>, title: &str, rows: &[ForecastRow<'_>]) -> Vec<S
             None if forecast.has_users => format!("{NO_USER} {}", row.names()),
             _ => row.names(),
         };
-        [
-            bytes(row.largest),
-            size_text(row.now),
-            size_text(row.then),
-            names,
-            row.address.to_owned(),
-            row.rule.clone(),
-            age(row.age_seconds),
-        ]
+        let mut cells = vec![bytes(row.largest), size_text(row.now), size_text(row.then)];
+        if forecast.has_vhosts {
+            cells.push(row.vhost.unwrap_or_default().to_owned());
+        }
+        cells.extend([names, row.address.to_owned(), row.rule.clone()]);
+        cells.push(age(row.age_seconds));
+        cells
     });
 
-    let [largest, now, then] = ["Largest", "Now", "Then"].map(Heading::number);
-    let [user, address, ago] = [
-        if forecast.has_users { "User" } else { "Name" },
-        "Address",
-        "Ago",
-    ]
-    .map(Heading::text);
+    let mut headings = Vec::from(["Largest", "Now", "Then"].map(Heading::number));
+    if forecast.has_vhosts {
+        headings.push(Heading::text("Vhost"));
+    }
+    let user = if forecast.has_users { "User" } else { "Name" };
+    headings.extend([user, "Address", RULE.name, "Ago"].map(Heading::text));
 
-    let vhosts = shown
-        .values()
-        .take_while(|_| forecast.has_vhosts)
-        .map(|row| row.vhost.unwrap_or_default().to_owned());
-    let table = TitledTable::new(title, [largest, now, then, user, address, RULE, ago], cells);
-    [
-        lines(&table.with_column(Heading::text("Vhost"), vhosts)),
-        at_most(MAX_ROWS, counts.into_iter()),
-    ]
-    .concat()
+    let table = lines(&TitledTable::new(title, headings, cells));
+    [table, at_most(MAX_ROWS, counts.into_iter())].concat()
 }
 
 /// None for a table without rows.

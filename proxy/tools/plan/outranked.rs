@@ -5,7 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use gate::Direction;
-use gate::internal::{Comparison, HiddenNames, PartlyKnown, RuleReach, default_limit, split_user};
+use gate::internal::{Comparison, PartlyKnown, RuleReach, default_limit, split_user};
+use gate::policy::Rule;
 
 use super::change::PlannedChange;
 use super::hidden::noted;
@@ -23,16 +24,11 @@ pub(super) fn find<'a>(
     found: &mut Outranking,
 ) {
     let in_force = now.sizes(direction);
-    let changed = Vec::from_iter(
-        then.rules
-            .of(direction)
-            .iter()
-            .filter(|rule| {
-                !rule.selectors().is_empty()
-                    && in_force.get(rule.selectors()) != Some(&rule.limit().size.0)
-            })
-            .take(MAX_CHANGED),
-    );
+    let is_changed = |rule: &&Rule| {
+        !rule.selectors().is_empty() && in_force.get(rule.selectors()) != Some(&rule.limit().size.0)
+    };
+    let changed = then.rules.of(direction).iter().filter(is_changed);
+    let changed = Vec::from_iter(changed.take(MAX_CHANGED));
 
     let mut seen = HashSet::new();
     for note in notes.filter(|it| it.direction == direction) {
@@ -51,20 +47,11 @@ pub(super) fn find<'a>(
         // RabbitMQ reads the MQTT user `shop:billing` as `billing` in `shop`.
         let own = note.identity();
         for who in [own].into_iter().chain(split_user(&own, note.syntax)) {
-            let hidden = HiddenNames {
-                aliases: false,
-                ..note.hidden_names()
-            };
-            let message = PartlyKnown {
-                who,
-                hidden,
-                ..noted(note)
-            };
+            let mut message = PartlyKnown { who, ..noted(note) };
+            message.hidden.aliases = false;
 
-            for (rule, reach) in losers
-                .clone()
-                .zip(comparison.reach(losers.clone(), &message))
-            {
+            let reaches = comparison.reach(losers.clone(), &message);
+            for (rule, reach) in losers.clone().zip(reaches) {
                 if let RuleReach::Outranked(by) = reach {
                     let winners = found.entry(rule.limit().rule.to_string()).or_default();
                     let client = note.client_name().unwrap_or_else(|| note.peer.to_string());

@@ -36,23 +36,19 @@ pub(super) fn address_rows(reporter: &Reporter<'_>) -> Vec<AddressReport> {
     }
 
     let all = sum(estimates);
-    let rows = by_address.iter().filter_map(|(address, sources)| {
-        if sources.classes.is_empty() && !sources.is_busy(all) {
-            return None;
+    let mut rows = Vec::new();
+    for (address, sources) in &by_address {
+        if (!sources.classes.is_empty() || sources.is_busy(all))
+            && let Some(mut row) = sources.row(reporter, address)
+        {
+            let parts = sources.by_vhost();
+            if are_several(parts.keys().copied()) {
+                let row_of = |part: &Sources<'_>| part.row(reporter, address);
+                row.by_vhost = parts.values().filter_map(row_of).collect();
+            }
+            rows.push(row);
         }
-        let mut row = sources.row(reporter, address)?;
-        let parts = sources.by_vhost();
-        if are_several(parts.keys().copied()) {
-            row.by_vhost.extend(
-                parts
-                    .values()
-                    .filter_map(|part| part.row(reporter, address)),
-            );
-        }
-        Some(row)
-    });
-
-    let mut rows = Vec::from_iter(rows);
+    }
     rows.sort_by_key(|row| Reverse(row.largest));
     rows
 }
@@ -66,18 +62,12 @@ impl<'a> Sources<'a> {
     fn by_vhost(&self) -> BTreeMap<Option<&'a str>, Self> {
         let mut parts = BTreeMap::<_, Self>::new();
         for &class in &self.classes {
-            parts
-                .entry(class.largest.client.vhost.as_deref())
-                .or_default()
-                .classes
-                .push(class);
+            let vhost = class.largest.client.vhost.as_deref();
+            parts.entry(vhost).or_default().classes.push(class);
         }
         for &estimate in &self.estimates {
-            parts
-                .entry(estimate.note.client.vhost.as_deref())
-                .or_default()
-                .estimates
-                .push(estimate);
+            let vhost = estimate.note.client.vhost.as_deref();
+            parts.entry(vhost).or_default().estimates.push(estimate);
         }
         parts
     }
@@ -98,11 +88,9 @@ impl<'a> Sources<'a> {
             }
             _ => of_classes(reporter, address, &self.classes)?,
         };
-        row.vhosts.extend(
-            self.estimates
-                .iter()
-                .filter_map(|estimate| estimate.note.client.vhost.clone()),
-        );
+        for estimate in &self.estimates {
+            row.vhosts.extend(estimate.note.client.vhost.clone());
+        }
 
         // Rare addresses lose their counters, so the sum for many of them would be far too low.
         let has_several = self.classes.iter().any(|class| class.prefix.is_some());
@@ -148,14 +136,8 @@ fn of_classes(
             .min(),
         limit: limit.size.0,
         rule: limit.rule.to_string(),
-        limit_percent: None,
         over_limit: classes.iter().map(|class| class.over_limit).sum(),
-        is_lower_bound: false,
-        load: None,
-        is_estimate: false,
-        by_vhost: Vec::new(),
-        found_by: Vec::new(),
-        refusals: Vec::new(),
+        ..AddressReport::default()
     })
 }
 

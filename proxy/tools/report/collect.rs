@@ -7,6 +7,7 @@ use std::ops::Add;
 use std::sync::Arc;
 use std::time::Duration;
 
+use gate::internal::default_limit;
 use gate::policy::{Direction, Limit, Mode, Policy};
 use gate::protocols::{Advertise, Settings};
 use gate::{Histogram, VerdictKind};
@@ -27,9 +28,7 @@ use crate::services::traffic::{
     ByDirection, ClientRow, ClientSums, Figures, Latest, MOST_CLIENTS, MOST_MESSAGES, Note,
     NotedMessage, Peak, Peaks, ProblemKind, ProblemReport, Sums,
 };
-use crate::tools::shared::text::window_text;
-use crate::tools::shared::watch_time;
-use crate::tools::suggest::{Suggested, Watched, suggest};
+use crate::tools::suggest::{Suggested, suggest};
 
 /// Whether a report contains the suggested limits file. With many rules, that costs more than all other facts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,14 +49,12 @@ pub(crate) fn full_report(
         Reverse(bytes.sum::<u128>())
     });
 
-    for rule in observed
-        .rules
-        .iter_mut()
-        .filter(|it| it.sizes.iter().next().is_some())
-    {
-        rule.recent_largest = Some(rule.sizes.largest_recent());
-        let age = rule.sizes.age_of(rule.largest).filter(|_| rule.largest > 0);
-        rule.largest_age_seconds = age.map(|it| it.as_secs());
+    for rule in &mut observed.rules {
+        if rule.sizes.iter().next().is_some() {
+            rule.recent_largest = Some(rule.sizes.largest_recent());
+            let age = rule.sizes.age_of(rule.largest).filter(|_| rule.largest > 0);
+            rule.largest_age_seconds = age.map(|it| it.as_secs());
+        }
     }
 
     let mut limits = policy
@@ -70,10 +67,6 @@ pub(crate) fn full_report(
         advertises_limits,
         policy,
         judge: Judge::new(policy),
-        defaults: ByDirection::new(|direction| {
-            let usage = policy.usage().filter(|usage| usage.direction == direction);
-            usage.last().expect("a default").limit
-        }),
         observed: &observed,
     };
 
@@ -83,9 +76,10 @@ pub(crate) fn full_report(
     let rows = Rows(&now);
     let (clients, by_client) = rows.clients();
     let suggested = match suggestion {
-        Suggestion::Included => now.suggest(),
+        Suggestion::Included => suggest(&observed, policy),
         Suggestion::Omitted => Suggested::default(),
     };
+    let timeline = observed.timeline.as_ref();
 
     with_marks(FullReport {
         has_users: false,
@@ -128,17 +122,11 @@ pub(crate) fn full_report(
         suggestion_warnings: suggested.warnings,
         unlisted_oversized: unlisted_oversized(&observed),
         oversized,
-        now: observed.timeline.as_ref().map(|timeline| {
+        now: timeline.map(|timeline| {
             ByDirection::new(|direction| TrafficRate::of(*timeline.recent.of(direction), timeline))
         }),
-        timeline: observed
-            .timeline
-            .as_ref()
-            .map(|timeline| slots(timeline, observed.clients.len())),
-        started_at: observed
-            .timeline
-            .as_ref()
-            .map(|timeline| timeline.clock.seconds_at(Duration::ZERO)),
+        timeline: timeline.map(|timeline| slots(timeline, observed.clients.len())),
+        started_at: timeline.map(|timeline| timeline.clock.seconds_at(Duration::ZERO)),
         has_earlier_sizes: observed.earlier_starts.is_some(),
         rules: observed.rules,
         unlisted_rules: observed.unlisted_rules,
@@ -150,46 +138,12 @@ pub(crate) fn full_report(
 pub(super) struct Reporter<'a> {
     pub(super) policy: &'a Arc<Policy>,
     judge: Judge,
-    defaults: ByDirection<&'a Limit>,
     pub(super) advertises_limits: bool,
     /// Its clients are sorted, the one with the most bytes first.
     pub(super) observed: &'a Observed,
 }
 
 impl Reporter<'_> {
-    fn suggest(&self) -> Suggested {
-        let observed = self.observed;
-        let sources = observed.sources.iter().map(|source| {
-            let until = format!(", until {}", source.taken);
-            (
-                source.node.as_str(),
-                Duration::from_secs(source.watched_seconds),
-                until,
-            )
-        });
-        let own = observed
-            .sources
-            .is_empty()
-            .then(|| ("sizegate", observed.watched(), String::new()));
-        let heads = sources.chain(own).map(|(node, time, until)| {
-            format!("{node} has watched for {}{until}.", time_text(time))
-        });
-
-        let watched = Watched {
-            classes: &observed.classes,
-            earlier_classes: &observed.earlier_classes,
-            seconds: watch_time::longest(observed.sources.iter())
-                .unwrap_or(observed.watched().as_secs()),
-            deliveries: &observed.deliveries,
-            job_copies: &observed.job_copies,
-            clients: &Vec::from_iter(observed.clients.iter().map(|row| row.sums.clone())),
-            problems: &observed.problems,
-            sources: &Vec::from_iter(heads.chain(observed.window.map(window_text))),
-            warnings: &observed.warnings,
-        };
-        suggest(&watched, self.policy)
-    }
-
     /// The limit in force: the one that the gate applied, unless there has been a reload since.
     pub(super) fn limit(&self, note: &Note) -> Limit {
         match note.reloads == self.observed.reloads {
@@ -249,10 +203,10 @@ impl Reporter<'_> {
         clients: &[&ClientRow],
         direction: Direction,
     ) -> Latest<Vec<u64>> {
-        let default = self.defaults.of(direction);
+        let default = default_limit(self.policy, direction);
         let affected = clients.iter().filter(|row| {
             self.general(&row.peaks, direction)
-                .is_some_and(|(limit, is_everywhere)| is_everywhere && limit == **default)
+                .is_some_and(|(limit, is_everywhere)| is_everywhere && limit == *default)
         });
         let all = affected.fold(Figures::<Sums>::default(), |all, row| {
             all.join(row.sums.figures(), Sums::add)
@@ -270,22 +224,17 @@ impl Reporter<'_> {
     fn direction(&self, direction: Direction, all: Latest<Sums>) -> (DirectionReport, u64) {
         let usage = self.policy.usage().filter(|it| it.direction == direction);
         let rules = usage.count() - 1;
-        let default = *self.defaults.of(direction);
+        let default = default_limit(self.policy, direction);
 
         // Another default would apply only to clients without a rule of their own. A client with address rules has
         // messages of both kinds, and a client without a row is unknown, so either makes the counts inexact.
         let mut affected = Vec::new();
         let mut exempt = Vec::new();
         let mut is_exact = self.observed.clients.len() < MOST_CLIENTS;
-        for ClientRow {
-            sums: client,
-            peaks,
-            ..
-        } in &self.observed.clients
-        {
-            match self.general(peaks, direction) {
-                Some((limit, _)) if limit != *default => exempt.push(client),
-                Some((_, true)) => affected.push(client),
+        for row in &self.observed.clients {
+            match self.general(&row.peaks, direction) {
+                Some((limit, _)) if limit != *default => exempt.push(&row.sums),
+                Some((_, true)) => affected.push(&row.sums),
                 _ => is_exact = false,
             }
         }
@@ -316,14 +265,9 @@ impl Reporter<'_> {
                 rest.above(limit) - rest.above(known) + span(over_default).above(known).max(listed)
             };
 
-            OtherRefusals {
-                messages,
-                clients: most_refused(
-                    affected
-                        .iter()
-                        .map(|&client| (of(client).above(limit), client)),
-                ),
-            }
+            let by_client = affected.iter().map(|&it| (of(it).above(limit), it));
+            let clients = most_refused(by_client);
+            OtherRefusals { messages, clients }
         };
 
         let Latest { hour, day } = self.observed.covered;
@@ -352,13 +296,8 @@ fn unlisted_oversized(observed: &Observed) -> u64 {
         return 0;
     }
     let all = observed.all.sent.hour.refused + observed.all.received.hour.refused;
-    all.saturating_sub(
-        observed
-            .oversized
-            .iter()
-            .map(|it| it.message.messages)
-            .sum(),
-    )
+    let listed = observed.oversized.iter().map(|it| it.message.messages);
+    all.saturating_sub(listed.sum())
 }
 
 /// The problem of remote guests, which the report also has under a key of its own.
@@ -436,17 +375,6 @@ fn most_refused<'a>(clients: impl Iterator<Item = (u64, &'a ClientSums)>) -> Vec
     users.sort_by_key(|it| Reverse(it.messages));
     users.truncate(MOST_NAMED);
     users
-}
-
-/// A time such as `3h 12m`. Seconds matter only in the first minute.
-fn time_text(time: Duration) -> String {
-    let seconds = time.as_secs();
-    let rounded = if seconds < 60 {
-        seconds
-    } else {
-        seconds - seconds % 60
-    };
-    humantime::format_duration(Duration::from_secs(rounded)).to_string()
 }
 
 /// Messages in a row with the same size that may be one message.

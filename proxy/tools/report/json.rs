@@ -413,7 +413,7 @@ pub(crate) struct GroupDirection {
 }
 
 /// The messages that clients have sent to an address since the start.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct AddressReport {
     /// Ends with `…` if it stands for several addresses.
     pub(crate) address: String,
@@ -486,9 +486,9 @@ pub(crate) struct RuleReport {
     #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
     pub(crate) found_by: FoundBy,
 
-    pub(crate) refused: VolumeReport,
+    pub(crate) refused: Load,
     /// The messages over its limit in a dry run.
-    pub(crate) would_refuse: VolumeReport,
+    pub(crate) would_refuse: Load,
     /// The events of a quota, as in `sizegate_throttled_total`.
     pub(crate) throttled: BTreeMap<String, u64>,
 }
@@ -506,12 +506,6 @@ impl fmt::Display for Mark {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.serialize(f)
     }
-}
-
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct VolumeReport {
-    pub(crate) messages: u64,
-    pub(crate) bytes: u64,
 }
 
 /// The remote clients that a broker has accepted as `guest` because it saw a loopback address.

@@ -32,16 +32,11 @@ pub(super) fn link_rows(full: &mut FullReport) {
     for row in &mut full.by_user {
         row.user = Some(row.name.clone()).filter(|it| it != NO_USER);
         row.refusals = indexes(oversized, |entry| entry.message.client.user == row.user);
-        row.problems = indexes(problems, |problem| {
-            problem.client.is_some() && problem.client == row.user
-        });
+        let is_of_user = |it: &ProblemReport| it.client.is_some() && it.client == row.user;
+        row.problems = indexes(problems, is_of_user);
         for part in &mut row.by_vhost {
             part.user.clone_from(&row.user);
-            part.problems = indexes(problems, |problem| {
-                problem.client.is_some()
-                    && problem.client == row.user
-                    && shares_vhost(problem, part)
-            });
+            part.problems = indexes(problems, |it| is_of_user(it) && shares_vhost(it, part));
             part.refusals = in_vhost(&row.refusals, part.vhosts.first());
         }
     }

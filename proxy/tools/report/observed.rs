@@ -8,8 +8,8 @@ use gate::{Direction, VerdictKind};
 use super::{RuleReport, SourceReport};
 use crate::services::traffic::sizes::replay;
 use crate::services::traffic::{
-    ClientRow, EarlierStarts, Figures, Latest, LiveFigures, Note, NotedMessage, ProblemReport,
-    SizeClass, Sums, TimelineCopy, UserSums,
+    ClientRow, EarlierStarts, Figures, Latest, LiveFigures, Note, NotedMessage, ProblemKind,
+    ProblemReport, SizeClass, Sums, TimelineCopy, UserSums,
 };
 
 /// The observations.
@@ -51,6 +51,7 @@ pub(crate) struct Observed {
     pub(crate) has_only_peaks: bool,
     /// The value of `--since`.
     pub(crate) window: Option<Duration>,
+    /// What AMQP consumers may send if a job fails.
     pub(crate) job_copies: Vec<SizeClass>,
     /// The newest first.
     pub(crate) oversized: Vec<Oversized>,
@@ -92,6 +93,15 @@ impl Observed {
             Direction::ToBroker => &self.classes,
             Direction::ToClient => &self.deliveries,
         }
+    }
+
+    pub(crate) fn has_problem(&self, kind: &ProblemKind) -> bool {
+        self.problems.iter().any(|problem| problem.is(kind))
+    }
+
+    /// The classes of all sent messages, also those that `--since` leaves out.
+    pub(crate) fn all_sent(&self) -> impl Iterator<Item = &SizeClass> {
+        self.classes.iter().chain(&self.earlier_classes)
     }
 
     /// See [`replay::notes`].

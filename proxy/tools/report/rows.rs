@@ -53,21 +53,15 @@ impl Rows<'_> {
         });
         let (reports, mut groups): (Vec<_>, Vec<_>) = listed.unzip();
 
-        for returning in observed
-            .live
-            .iter()
-            .flat_map(|live| &live.returning_clients)
-        {
+        let live = observed.live.iter();
+        for returning in live.flat_map(|live| &live.returning_clients) {
             let note = &returning.note;
-            if !observed
-                .clients
-                .iter()
-                .any(|row| row.sums.client == note.client && row.peaks.sightings().next().is_some())
-            {
-                groups.extend(self.client(
-                    name(note.client.clone(), note.peer),
-                    &self.without_messages(returning),
-                ));
+            let is_listed = |row: &ClientRow| {
+                row.sums.client == note.client && row.peaks.sightings().next().is_some()
+            };
+            if !observed.clients.iter().any(is_listed) {
+                let names = name(note.client.clone(), note.peer);
+                groups.extend(self.client(names, &self.without_messages(returning)));
             }
         }
         (reports, sorted(groups))
@@ -77,17 +71,14 @@ impl Rows<'_> {
         let observed = self.0.observed;
         let mut by_user = HashMap::<_, Vec<_>>::new();
         for row in &observed.clients {
-            by_user
-                .entry(row.sums.client.user.as_deref().unwrap_or_default())
-                .or_default()
-                .push(row);
+            let name = row.sums.client.user.as_deref().unwrap_or_default();
+            by_user.entry(name).or_default().push(row);
         }
 
-        let listed = observed
-            .users
-            .iter()
-            .map(|user| (user.name.as_str(), Usage::of_user(user)));
-        let mut users = BTreeMap::from_iter(listed);
+        let mut users = BTreeMap::new();
+        for user in &observed.users {
+            users.insert(user.name.as_str(), Usage::of_user(user));
+        }
         for returning in observed.live.iter().flat_map(|live| &live.returning_users) {
             let name = returning.note.client.user.as_deref().unwrap_or_default();
             users
@@ -97,11 +88,8 @@ impl Rows<'_> {
 
         let rows = users.into_iter().filter_map(|(name, usage)| {
             let clients = by_user.remove(name).unwrap_or_default();
-            self.user(
-                if name.is_empty() { NO_USER } else { name },
-                &usage,
-                &clients,
-            )
+            let name = if name.is_empty() { NO_USER } else { name };
+            self.user(name, &usage, &clients)
         });
         sorted(rows.collect())
     }
@@ -152,21 +140,15 @@ impl Rows<'_> {
         }
 
         for vhost in vhosts {
-            let own = Vec::from_iter(
-                clients
-                    .iter()
-                    .copied()
-                    .filter(|client| client.sums.client.vhost == *vhost),
-            );
+            let mut own = clients.to_vec();
+            own.retain(|client| client.sums.client.vhost == *vhost);
 
             let mut part = Usage::of_clients(&own);
             part.recent.is_partial = lacks_clients;
-            for sighting in usage
-                .peaks
-                .sightings()
-                .filter(|sighting| sighting.note.client.vhost == *vhost)
-            {
-                part.peaks.add(sighting);
+            for sighting in usage.peaks.sightings() {
+                if sighting.note.client.vhost == *vhost {
+                    part.peaks.add(sighting);
+                }
             }
 
             let mut report = self.group(name, &part, &own)?;

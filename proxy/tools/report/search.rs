@@ -147,11 +147,7 @@ impl Indexer<'_> {
 
     fn index_users(&mut self, full: &mut FullReport) {
         let mut sent_to = HashMap::<_, Vec<_>>::new();
-        for row in full
-            .by_address
-            .iter()
-            .flat_map(|row| parts(row, &row.by_vhost))
-        {
+        for row in address_parts(&full.by_address) {
             for user in &row.users {
                 sent_to.entry(user).or_default().push(row);
             }
@@ -246,10 +242,7 @@ impl Indexer<'_> {
 
     fn index_rules(&mut self, full: &mut FullReport) {
         let mut limited = HashMap::<_, FoundBy>::new();
-        let users = full
-            .by_user
-            .iter()
-            .flat_map(|row| parts(row, &row.by_vhost));
+        let users = full.by_user.iter().flat_map(user_parts);
 
         let clients = Vec::from_iter(self.clients.values().flatten().map(|(row, _)| *row));
         for row in users.chain(clients) {
@@ -262,11 +255,7 @@ impl Indexer<'_> {
             }
         }
 
-        for row in full
-            .by_address
-            .iter()
-            .flat_map(|row| parts(row, &row.by_vhost))
-        {
+        for row in address_parts(&full.by_address) {
             let own = terms("address", [&row.address])
                 .chain(terms("user", row.users.first()))
                 .chain(terms("vhost", &row.vhosts));
@@ -366,11 +355,7 @@ fn of_attention(item: &Attention, common: &[usize], full: &FullReport) -> FoundB
             .extend(linked(&full.oversized, &item.refusals).flat_map(|entry| &entry.found_by)),
         Some(RowIndex::ByUser(at)) => {
             let size = item.largest.as_ref().map_or(0, |largest| largest.size);
-            let rows = full
-                .by_user
-                .get(at)
-                .into_iter()
-                .flat_map(|row| parts(row, &row.by_vhost));
+            let rows = full.by_user.get(at).into_iter().flat_map(user_parts);
             let meant = rows.filter(|row| row.sent.largest >= size || row.received.largest >= size);
             found_by.extend(meant.flat_map(|row| &row.found_by));
         }
@@ -388,13 +373,20 @@ fn of_attention(item: &Attention, common: &[usize], full: &FullReport) -> FoundB
     found_by
 }
 
-/// The parts of a row, or the row itself if it has none.
-fn parts<'a, T>(row: &'a T, by_vhost: &'a [T]) -> &'a [T] {
-    if by_vhost.is_empty() {
-        std::slice::from_ref(row)
-    } else {
-        by_vhost
+/// The parts of a user's row, or the row itself if it has none.
+fn user_parts(row: &GroupReport) -> &[GroupReport] {
+    match &row.by_vhost[..] {
+        [] => std::slice::from_ref(row),
+        parts => parts,
     }
+}
+
+/// The parts of each row, or the row itself if it has none.
+fn address_parts(rows: &[AddressReport]) -> impl Iterator<Item = &AddressReport> {
+    rows.iter().flat_map(|row| match &row.by_vhost[..] {
+        [] => std::slice::from_ref(row),
+        parts => parts,
+    })
 }
 
 /// Whether the vhosts of one row are among those of another. A row without one is in `/`.
@@ -417,13 +409,8 @@ fn names(row: &GroupReport) -> Terms {
 
 fn addresses(row: &GroupReport, full: &FullReport) -> Terms {
     let refused = linked(&full.oversized, &row.refusals).map(|entry| &entry.message.address);
-    terms(
-        "address",
-        refused
-            .chain(&row.sent.largest_address)
-            .chain(&row.received.largest_address),
-    )
-    .collect()
+    let largest = [&row.sent.largest_address, &row.received.largest_address];
+    terms("address", refused.chain(largest.into_iter().flatten())).collect()
 }
 
 fn of_problem(problem: &ProblemReport) -> Terms {
@@ -442,17 +429,14 @@ fn of_problem(problem: &ProblemReport) -> Terms {
         .collect()
 }
 
-fn of_message(
-    MessageReport {
-        client, address, ..
-    }: &MessageReport,
-) -> Terms {
+fn of_message(message: &MessageReport) -> Terms {
+    let client = &message.client;
     let mut names = of_client(
         &client.name,
         [&client.user, &client.client, &client.vhost].map(Option::as_ref),
         Some(client.peer),
     );
-    names.extend(terms("address", [address]));
+    names.extend(terms("address", [&message.address]));
     names
 }
 

@@ -53,12 +53,8 @@ impl SlotReport {
     }
 
     pub(crate) fn forwarded(&self, direction: Direction) -> Load {
-        let (
-            &Count {
-                messages, bytes, ..
-            },
-            lists,
-        ) = self.way(direction);
+        let (total, lists) = self.way(direction);
+        let (messages, bytes) = (total.messages, total.bytes);
         lists.forwarded.unwrap_or(Load { messages, bytes })
     }
 

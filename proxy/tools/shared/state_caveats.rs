@@ -39,8 +39,7 @@ pub(crate) fn about_counting(observed: &Observed) -> Option<&'static str> {
 }
 
 pub(crate) fn about_loading(observed: &Observed) -> Option<&'static str> {
-    let mut problems = observed.problems.iter();
-    let has_failed = problems.any(|problem| problem.is(&ProblemKind::StateNotSaved));
+    let has_failed = observed.has_problem(&ProblemKind::StateNotSaved);
     (has_failed && observed.earlier_starts.is_none()).then_some(
         "no state was loaded, so any sizes from before the last start are missing: see sizegate top.",
     )

@@ -61,24 +61,6 @@ impl TitledTable {
         }
     }
 
-    /// Adds a column after the numbers, unless there are no cells for it.
-    pub(crate) fn with_column(
-        mut self,
-        heading: Heading,
-        cells: impl Iterator<Item = String>,
-    ) -> Self {
-        let mut cells = cells.peekable();
-        if cells.peek().is_some() {
-            self.headings
-                .insert(self.numbers, heading.name.to_uppercase());
-            for row in &mut self.rows {
-                row.insert(self.numbers, printable(&cells.next().unwrap_or_default()));
-            }
-            self.numbers += usize::from(heading.is_number);
-        }
-        self
-    }
-
     pub(crate) fn len(&self) -> usize {
         self.rows.len()
     }

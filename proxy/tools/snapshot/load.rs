@@ -16,12 +16,12 @@ use tokio::time::Instant;
 use super::format::{self, Spans, Ways};
 use crate::services::names::{ClientKey, bounded};
 use crate::services::traffic::{
-    ClientRow, ClientSums, DatedSize, EarlierStarts, Figures, Latest, MAX_OF_KIND, MAX_SHARERS,
-    Note, NotedMessage, Peaks, ProblemReport, RuleSizes, Sighting, SizeClass, Sums, Tally,
-    UserSums,
+    ClientRow, ClientSums, DatedSize, EarlierStarts, Figures, Latest, Load, MAX_OF_KIND,
+    MAX_SHARERS, Note, NotedMessage, Peaks, ProblemReport, RuleSizes, Sighting, SizeClass, Sums,
+    Tally, UserSums,
 };
+use crate::tools::report::RuleReport;
 use crate::tools::report::observed::{Observed, Oversized};
-use crate::tools::report::{RuleReport, VolumeReport};
 
 /// What the other snapshots and the clock add to one snapshot.
 pub(super) struct Loader<'a> {
@@ -53,15 +53,10 @@ impl Loader<'_> {
         }
 
         Observed {
-            window: None,
-            timeline: None,
-            live: None,
             has_only_peaks: snapshot.deliveries.is_none(),
             deliveries: snapshot
                 .deliveries
                 .map_or_else(|| largest_deliveries(&clients), classes),
-            sources: Vec::new(),
-            warnings: Vec::new(),
             version: text(&source.sizegate),
             listen: source.listen.iter().map(|it| text(it)).collect(),
             uptime: Duration::from_millis(source.uptime_ms()),
@@ -78,7 +73,6 @@ impl Loader<'_> {
             users: snapshot.users.into_iter().map(|it| self.user(it)).collect(),
             classes: classes(snapshot.classes),
             job_copies,
-            earlier_classes: Vec::new(),
             oversized: oversized.collect(),
             largest: snapshot
                 .largest
@@ -92,6 +86,7 @@ impl Loader<'_> {
                 .collect(),
             rules: snapshot.rules.into_iter().map(|it| self.rule(it)).collect(),
             unlisted_rules: snapshot.unlisted_rules as usize,
+            ..Observed::default()
         }
     }
 
@@ -129,18 +124,13 @@ impl Loader<'_> {
             over_limit: count(it.over_limit),
         };
         let Spans { hour, day } = user.counts;
+        let spans = |hour, day| Latest { hour, day }.map(tally);
         UserSums {
             name: text(&user.name),
             peaks: self.peaks(user.peaks),
             counts: Figures {
-                sent: Latest {
-                    hour: tally(hour.sent),
-                    day: tally(day.sent),
-                },
-                received: Latest {
-                    hour: tally(hour.received),
-                    day: tally(day.received),
-                },
+                sent: spans(hour.sent, day.sent),
+                received: spans(hour.received, day.received),
             },
             busiest: figures(user.busiest, identity),
             recent: Default::default(),
@@ -256,7 +246,7 @@ impl Loader<'_> {
     }
 
     fn rule(&self, rule: format::Rule) -> RuleReport {
-        let volume = |volume: format::Volume| VolumeReport {
+        let volume = |volume: format::Volume| Load {
             messages: count(volume.messages),
             bytes: volume.bytes,
         };
@@ -307,11 +297,9 @@ impl Loader<'_> {
             count: count(problem.count),
             id_count: problem.id_count,
             peer_count: problem.peer_count,
-            who: None,
-            outdated: None,
-            waiting_bytes: None,
             age_seconds: self.age.as_secs() + u64::from(problem.age),
             node: Some(self.node.to_owned()),
+            ..ProblemReport::default()
         }
     }
 }

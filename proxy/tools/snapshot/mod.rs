@@ -49,7 +49,19 @@ pub(crate) struct Snapshots(Vec<SnapshotFile>);
 
 impl Snapshots {
     pub(crate) fn read(paths: &[PathBuf]) -> Result<Self, EarlyExit> {
-        read_all(paths).map(Self)
+        let (mut files, mut faults) = (Vec::new(), Vec::new());
+        for path in paths {
+            let name = path.display().to_string();
+            match read(path).and_then(|bytes| parse(&bytes)) {
+                Ok(snapshot) => files.push(SnapshotFile { name, snapshot }),
+                Err(fault) => faults.push(format!("--from {name}: {fault}")),
+            }
+        }
+
+        match faults.is_empty() {
+            true => Ok(Self(files)),
+            false => Err(unusable(&faults)),
+        }
     }
 
     /// The answer of a running sizegate.
@@ -79,26 +91,7 @@ impl Snapshots {
 
     /// The observations of each process.
     pub(crate) fn processes(self, since: Option<Duration>) -> Vec<Process> {
-        let mut processes = union::apart(self.0);
-        processes
-            .iter_mut()
-            .for_each(|it| it.observed.keep_since(since));
-        processes
-    }
-}
-
-fn read_all(paths: &[PathBuf]) -> Result<Vec<SnapshotFile>, EarlyExit> {
-    let (mut files, mut faults) = (Vec::new(), Vec::new());
-    for path in paths {
-        let name = path.display().to_string();
-        match read(path).and_then(|bytes| parse(&bytes)) {
-            Ok(snapshot) => files.push(SnapshotFile { name, snapshot }),
-            Err(fault) => faults.push(format!("--from {name}: {fault}")),
-        }
-    }
-    match faults.is_empty() {
-        true => Ok(files),
-        false => Err(unusable(&faults)),
+        union::apart(self.0, since)
     }
 }
 

@@ -98,11 +98,8 @@ fn watched_time(snapshot: &Snapshot, age: Duration, uptime: Duration) -> Duratio
 }
 
 fn has_messages(snapshot: &Snapshot) -> bool {
-    let mut classes = snapshot
-        .classes
-        .iter()
-        .chain(snapshot.deliveries.iter().flatten());
-    classes.next().is_some()
+    let deliveries = snapshot.deliveries.as_deref().unwrap_or_default();
+    !snapshot.classes.is_empty() || !deliveries.is_empty()
 }
 
 /// See [`EarlierStarts::problems`].

@@ -13,11 +13,11 @@ use tokio::time::Instant;
 use super::format::{self, Spans, Ways};
 use crate::services::names::{ClientKey, without_signatures};
 use crate::services::traffic::{
-    Figures, Latest, Note, NotedMessage, Peaks, ProblemReport, SizeClass, Sums, Tally,
+    Figures, Latest, Load, Note, NotedMessage, Peaks, ProblemReport, SizeClass, Sums, Tally,
 };
 use crate::settings::config::differs_on_disk;
+use crate::tools::report::RuleReport;
 use crate::tools::report::observed::Observed;
-use crate::tools::report::{RuleReport, VolumeReport};
 
 /// The snapshot of the process with this id.
 pub(crate) fn write(observed: &Observed, policy: &Policy, process: u64) -> String {
@@ -273,7 +273,7 @@ fn problem(problem: &ProblemReport) -> format::Problem {
 }
 
 fn rule(rule: &RuleReport) -> format::Rule {
-    let volume = |VolumeReport { messages, bytes }| format::Volume { messages, bytes };
+    let volume = |Load { messages, bytes }| format::Volume { messages, bytes };
     format::Rule {
         text: without_signatures(&rule.rule),
         kind: rule.kind.clone(),

@@ -14,15 +14,15 @@ use gate::internal::RuleName;
 use gate::protocols::Settings;
 use tokio::time::Instant;
 
-use super::format::{Limits, Source};
+use super::format::{Limits, Snapshot, Source};
 use super::load::{Loader, count, text};
 use super::{SnapshotFile, restarts};
 use crate::services::traffic::{
-    self, Busiest, ClientRow, Figures, ProblemReport, Sums, Tally, UserSums,
+    self, Busiest, ClientRow, Figures, Load, ProblemReport, Sums, Tally, UserSums,
 };
 use crate::settings::config::limits_file::settings_of;
 use crate::tools::report::observed::{Observed, UNDATED};
-use crate::tools::report::{RuleReport, SourceReport, VolumeReport};
+use crate::tools::report::{RuleReport, SourceReport};
 use crate::tools::shared::state_caveats;
 use crate::tools::shared::text::printable;
 
@@ -68,97 +68,81 @@ pub(super) fn unite(
 
     let has_enforcing_node = files.iter().any(|it| !it.snapshot.limits.dry_run);
     let mut nodes = HashSet::new();
-    let loaded =
-        files
-            .into_iter()
-            .zip(&sources)
-            .zip(are_same)
-            .map(|((file, source), has_newest_limits)| {
-                let loader = Loader {
-                    node: &source.node,
-                    age: Duration::from_secs(source.age_seconds),
-                    has_newest_limits,
-                };
-                let mut observed = loader.load(file.snapshot);
-                observed.keep_since(since);
+    let mut loaded = Vec::new();
+    for ((file, source), has_newest_limits) in files.into_iter().zip(&sources).zip(are_same) {
+        let mut observed = load(file.snapshot, source, has_newest_limits, since);
+        let problem = |kind, text| ProblemReport {
+            age_seconds: source.age_seconds,
+            node: Some(source.node.clone()),
+            ..ProblemReport::new(kind, text)
+        };
 
-                if !nodes.insert(&source.node) {
-                    // The clients of an earlier process of a node have gone, or are counted by its successor.
-                    observed.connections = 0;
-                    observed.is_broker_reachable = true;
-                    observed.is_dry_run = false;
-                    return observed;
-                }
-
-                let problem = |kind, text| ProblemReport {
-                    age_seconds: source.age_seconds,
-                    node: Some(source.node.clone()),
-                    ..ProblemReport::new(kind, text)
-                };
-                if !has_newest_limits {
-                    observed.problems.push(problem(
-                        "limits differ",
-                        "the rules shown are those of the newest snapshot",
-                    ));
-                }
-                if observed.is_dry_run && has_enforcing_node {
-                    observed
-                        .problems
-                        .push(problem("dry run", "this node enforces no limit"));
-                }
-                observed
-            });
-    let loaded = Vec::from_iter(loaded);
+        if nodes.insert(&source.node) {
+            if !has_newest_limits {
+                let text = "the rules shown are those of the newest snapshot";
+                observed.problems.push(problem("limits differ", text));
+            }
+            if observed.is_dry_run && has_enforcing_node {
+                let text = "this node enforces no limit";
+                observed.problems.push(problem("dry run", text));
+            }
+        } else {
+            // The clients of an earlier process of a node have gone, or are counted by its successor.
+            observed.connections = 0;
+            observed.is_broker_reachable = true;
+            observed.is_dry_run = false;
+        }
+        loaded.push(observed);
+    }
 
     let caveats = loaded
         .iter()
         .flat_map(|observed| state_caveats::all(observed, &settings.policy));
     warnings.extend(BTreeSet::from_iter(caveats));
 
-    let observed = add_up(loaded);
-    let sources = sources.into_iter().rev().collect();
-    Ok((
-        Observed {
-            sources,
-            warnings,
-            ..observed
-        },
-        settings,
-    ))
+    let mut observed = add_up(loaded);
+    observed.sources = sources.into_iter().rev().collect();
+    observed.warnings = warnings;
+    Ok((observed, settings))
 }
 
 /// The observations of each process, the newest first.
-pub(super) fn apart(mut files: Vec<SnapshotFile>) -> Vec<Process> {
+pub(super) fn apart(mut files: Vec<SnapshotFile>, since: Option<Duration>) -> Vec<Process> {
     keep_latest(&mut files);
     let sources = sources(&files);
 
     let mut nodes = HashMap::new();
-    let processes =
-        files
-            .into_iter()
-            .zip(sources)
-            .map(|(SnapshotFile { snapshot, .. }, source)| {
-                let own = NodeLimits {
-                    flags: snapshot.limits.flags.clone(),
-                    file: snapshot.limits.file.as_deref().map(Arc::from),
-                };
-                let limits = nodes
-                    .entry(source.node.clone())
-                    .or_insert_with(|| own.clone())
-                    .clone();
+    let mut processes = Vec::new();
+    for (SnapshotFile { snapshot, .. }, source) in files.into_iter().zip(sources) {
+        let own = NodeLimits {
+            flags: snapshot.limits.flags.clone(),
+            file: snapshot.limits.file.as_deref().map(Arc::from),
+        };
+        let newest = nodes.entry(source.node.clone()).or_insert(own.clone());
+        processes.push(Process {
+            observed: load(snapshot, &source, own == *newest, since),
+            source,
+            limits: newest.clone(),
+        });
+    }
+    processes
+}
 
-                let loader = Loader {
-                    node: &source.node,
-                    age: Duration::from_secs(source.age_seconds),
-                    has_newest_limits: own == limits,
-                };
-                Process {
-                    observed: loader.load(snapshot),
-                    source,
-                    limits,
-                }
-            });
-    processes.collect()
+/// The observations of one snapshot that count for this value of `--since`.
+fn load(
+    snapshot: Snapshot,
+    source: &SourceReport,
+    has_newest_limits: bool,
+    since: Option<Duration>,
+) -> Observed {
+    let loader = Loader {
+        node: &source.node,
+        age: Duration::from_secs(source.age_seconds),
+        has_newest_limits,
+    };
+    let mut observed = loader.load(snapshot);
+    observed.keep_since(since);
+    observed
 }
 
 /// Keeps the latest snapshot of each process, the newest first, and joins the starts that share a state.
@@ -168,11 +152,8 @@ fn keep_latest(files: &mut Vec<SnapshotFile>) {
     let mut processes = HashSet::new();
     files.retain(|file| processes.insert(file.snapshot.source.process.clone()));
     files.sort_by_key(|file| {
-        Reverse((
-            file.snapshot.source.taken_ms,
-            file.snapshot.source.watched_ms,
-            file.snapshot.source.process.clone(),
-        ))
+        let source = &file.snapshot.source;
+        Reverse((source.taken_ms, source.watched_ms, source.process.clone()))
     });
 
     restarts::split_watched_time(files);
@@ -192,14 +173,9 @@ fn sources(files: &[SnapshotFile]) -> Vec<SourceReport> {
 
     let sources = files.iter().map(|SnapshotFile { name, snapshot }| {
         let source = &snapshot.source;
+        let shares_host = listeners.get(&source.host).is_some_and(|all| all.len() > 1);
         let node = match source.listen.first() {
-            Some(listen)
-                if listeners
-                    .get(&source.host)
-                    .is_some_and(|of_host| of_host.len() > 1) =>
-            {
-                format!("{}/{listen}", source.host)
-            }
+            Some(listen) if shares_host => format!("{}/{listen}", source.host),
             _ => source.host.clone(),
         };
 
@@ -242,7 +218,6 @@ fn warnings(limits: &Limits, sources: &[SourceReport], are_same: &[bool]) -> Vec
 fn add_up(parts: Vec<Observed>) -> Observed {
     let mut parts = parts.into_iter();
     let mut all = parts.next().unwrap_or_default();
-    let rules = RuleIndex::of(&all.rules);
 
     for part in parts {
         all.uptime = all.uptime.max(part.uptime);
@@ -264,7 +239,7 @@ fn add_up(parts: Vec<Observed>) -> Observed {
         all.oversized.extend(part.oversized);
         all.largest.extend(part.largest);
         all.problems.extend(part.problems);
-        rules.add(&mut all.rules, part.rules);
+        add_rules(&mut all.rules, part.rules);
     }
 
     all.clients = joined(all.clients, |row| row.sums.client.clone(), add_client);
@@ -281,17 +256,9 @@ fn add_up(parts: Vec<Observed>) -> Observed {
         .sort_by_key(|it| (it.peer.is_some(), it.age_seconds));
 
     all.largest.sort_by_key(|it| Reverse(it.size));
-    all.largest = joined(
-        all.largest,
-        |message| {
-            (
-                message.client.clone(),
-                message.direction,
-                message.address.clone(),
-            )
-        },
-        |_, _| (),
-    );
+    let mut seen = HashSet::new();
+    all.largest
+        .retain(|it| seen.insert((it.client.clone(), it.direction, it.address.clone())));
     all.largest.truncate(traffic::MOST_MESSAGES);
 
     all.rules.sort_by_key(|rule| {
@@ -350,58 +317,40 @@ fn busier(one: Busiest, other: Busiest) -> Busiest {
     one.join(other, u64::max)
 }
 
-/// Finds the rules of the newest snapshot by their selectors, because another node may spell a size otherwise, or
-/// may still have an earlier one.
-struct RuleIndex(HashMap<[String; 3], usize>);
+/// Adds the usage of another node's rules to those of the newest snapshot. A rule that is not among those has gone.
+///
+/// Rules are found by their selectors, because another node may spell a size otherwise, or may still have an earlier one.
+fn add_rules(rules: &mut [RuleReport], others: Vec<RuleReport>) {
+    let key = |rule: &RuleReport| {
+        let name = RuleName::of(&rule.rule).to_string();
+        [name, rule.kind.clone(), rule.direction.clone()]
+    };
+    let add = |one: Load, other: Load| Load {
+        messages: count(one.messages + other.messages),
+        bytes: one.bytes.saturating_add(other.bytes),
+    };
 
-impl RuleIndex {
-    fn of(rules: &[RuleReport]) -> Self {
+    let mut by_key = HashMap::new();
+    for rule in rules {
         // Of two rules with the same selectors, the first one applies.
-        Self(
-            rules
-                .iter()
-                .enumerate()
-                .rev()
-                .map(|(at, rule)| (Self::key(rule), at))
-                .collect(),
-        )
+        by_key.entry(key(rule)).or_insert(rule);
     }
 
-    fn key(rule: &RuleReport) -> [String; 3] {
-        [
-            RuleName::of(&rule.rule).to_string(),
-            rule.kind.clone(),
-            rule.direction.clone(),
-        ]
-    }
-
-    /// Adds the usage of another node's rules to `rules`. A rule that is not among those has gone.
-    fn add(&self, rules: &mut [RuleReport], others: Vec<RuleReport>) {
-        let add = |one: VolumeReport, other: VolumeReport| VolumeReport {
-            messages: count(one.messages + other.messages),
-            bytes: one.bytes.saturating_add(other.bytes),
+    for other in others {
+        let Some(rule) = by_key.get_mut(&key(&other)) else {
+            continue;
         };
+        rule.has_applied |= other.has_applied;
+        if rule.limit == 0 || other.largest <= rule.limit || other.limit == rule.limit {
+            rule.largest = rule.largest.max(other.largest);
+            other.sizes.iter().for_each(|it| rule.sizes.add(it));
+        }
 
-        for other in others {
-            let Some(rule) = self
-                .0
-                .get(&Self::key(&other))
-                .and_then(|&at| rules.get_mut(at))
-            else {
-                continue;
-            };
-
-            rule.has_applied |= other.has_applied;
-            if rule.limit == 0 || other.largest <= rule.limit || other.limit == rule.limit {
-                rule.largest = rule.largest.max(other.largest);
-                other.sizes.iter().for_each(|it| rule.sizes.add(it));
-            }
-            rule.refused = add(rule.refused, other.refused);
-            rule.would_refuse = add(rule.would_refuse, other.would_refuse);
-            for (event, more) in other.throttled {
-                let events = rule.throttled.entry(event).or_default();
-                *events = events.saturating_add(more);
-            }
+        rule.refused = add(rule.refused, other.refused);
+        rule.would_refuse = add(rule.would_refuse, other.would_refuse);
+        for (event, more) in other.throttled {
+            let events = rule.throttled.entry(event).or_default();
+            *events = events.saturating_add(more);
         }
     }
 }

@@ -3,45 +3,26 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use gate::VerdictKind;
-use gate::internal::{KeeperRule, provenance};
-use gate::policy::{Direction, Mode, Policy};
+use gate::internal::{RuleId, provenance};
+use gate::policy::{Direction, Mode, Policy, Selector};
 
 use super::outliers::is_large;
 use super::proposals::{Exception, Proposal, ProposedChange, proposals};
 use super::revision::{Revision, Target};
 use super::summary::{summary, tightening};
 use crate::services::traffic::sizes::replay::Judge;
-use crate::services::traffic::{
-    COPY_FACTOR, ClientSums, Note, ProblemKind, ProblemReport, SizeClass, with_room,
-};
+use crate::services::traffic::{COPY_FACTOR, Note, ProblemKind, SizeClass, with_room};
 use crate::settings::config::differs_on_disk;
+use crate::tools::report::observed::Observed;
 use crate::tools::shared::broker_side::{REMINDER, needs_reminder, only_delivered};
 use crate::tools::shared::draft::{
     Draft, IDLE, Line, REMARK, REPLACES_FLAGS, SendLimit, SendRules, limit_text, selectors_text,
 };
-use crate::tools::shared::text::last_seen;
+use crate::tools::shared::text::{last_seen, window_text};
 use crate::tools::shared::watch_time;
-
-/// What sizegate has seen.
-pub(crate) struct Watched<'a> {
-    /// The largest first.
-    pub(crate) classes: &'a [SizeClass],
-    /// Those that `--since` leaves out.
-    pub(crate) earlier_classes: &'a [SizeClass],
-    pub(crate) deliveries: &'a [SizeClass],
-    /// What AMQP consumers may send if a job fails.
-    pub(crate) job_copies: &'a [SizeClass],
-    pub(crate) clients: &'a [ClientSums],
-    pub(crate) problems: &'a [ProblemReport],
-    /// The time that the node with the longest observation has watched.
-    pub(crate) seconds: u64,
-    /// A sentence about each sizegate that has watched.
-    pub(crate) sources: &'a [String],
-    /// What the operator must know about these.
-    pub(crate) warnings: &'a [String],
-}
 
 /// A suggestion.
 #[derive(Debug, Default)]
@@ -55,7 +36,7 @@ pub(crate) struct Suggested {
 }
 
 /// The limits file of a policy, fitted to the traffic.
-pub(crate) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested {
+pub(crate) fn suggest(observed: &Observed, policy: &Arc<Policy>) -> Suggested {
     let typed = &*provenance(policy).send_limits;
     let text = provenance(policy).file.as_deref();
     // The rules of the command line come first, as they do in the policy.
@@ -64,14 +45,10 @@ pub(crate) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested 
     let mut file = Draft::read(text.unwrap_or(typed), &mut configured);
 
     let mut warnings = Vec::from_iter(edited_on_disk(policy));
-    warnings.extend(
-        watched
-            .warnings
-            .iter()
-            .map(|it| format!("{REMARK} WARNING: {it}")),
-    );
-
-    if watched.classes.is_empty() && !watched.job_copies.iter().any(is_large) {
+    for warning in &observed.warnings {
+        warnings.push(format!("{REMARK} WARNING: {warning}"));
+    }
+    if observed.classes.is_empty() && !observed.job_copies.iter().any(is_large) {
         file.remove_comments(IDLE);
         warnings.push(IDLE.to_owned());
         let file = format!("{file}\n{}\n", warnings.join("\n"));
@@ -83,10 +60,10 @@ pub(crate) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested 
     }
 
     file.remove_comments(REMARK);
-    let mut classes = [watched.classes, watched.job_copies].concat();
+    let mut classes = [&observed.classes[..], &observed.job_copies].concat();
     classes.sort_by_key(|class| Reverse(class.largest.size));
-    let sent = Vec::from_iter(watched.classes.iter().chain(watched.earlier_classes));
-    let delivered = only_delivered(watched.deliveries, &sent);
+    let sent = Vec::from_iter(observed.all_sent());
+    let delivered = only_delivered(&observed.deliveries, &sent);
     let mut revision = Revision::new(&classes, policy, &configured);
     revision.consider(&delivered);
 
@@ -100,39 +77,62 @@ pub(crate) fn suggest(watched: &Watched<'_>, policy: &Arc<Policy>) -> Suggested 
     };
     let proposals = proposals(&revision);
     let is_rule = |proposal: &&Proposal<'_>| !matches!(proposal.change, ProposedChange::Impossible);
-    let summary = summary(
-        &revision,
-        watched.clients,
-        proposals.iter().filter(is_rule).count(),
-    );
+    let proposed_rules = proposals.iter().filter(is_rule).count();
+    let summary = summary(&revision, &observed.clients, proposed_rules);
     writer.write(proposals);
 
-    let Writer {
-        file,
-        mut end,
-        mut warnings,
-        ..
-    } = writer;
+    let mut end = writer.end;
+    let mut warnings = writer.warnings;
     if text.is_none() && !typed.is_empty() {
         end.push(REPLACES_FLAGS.to_owned());
     }
-    end.extend(problem_remarks(watched.problems));
+    end.extend(problem_remarks(observed));
     end.extend(warnings.iter().cloned());
 
     // The head of the file names the time already.
-    if let Some(tightening) = tightening(&revision) {
-        warnings.extend(
-            watch_time::warning(tightening, watched.seconds).map(|it| format!("{REMARK} {it}")),
-        );
+    let seconds = watch_time::longest(observed.sources.iter());
+    let seconds = seconds.unwrap_or(observed.watched().as_secs());
+    if let Some(warning) = tightening(&revision).and_then(|it| watch_time::warning(it, seconds)) {
+        warnings.push(format!("{REMARK} {warning}"));
     }
 
-    let head = Vec::from_iter(watched.sources.iter().map(|it| format!("{REMARK} {it}"))).join("\n");
-    let file = format!("{head}\n\n{file}\n\n{}", end.join("\n"));
+    let file = format!(
+        "{}\n\n{}\n\n{}",
+        head(observed),
+        writer.file,
+        end.join("\n")
+    );
     Suggested {
         file: file.trim().to_owned() + "\n",
         warnings,
         summary,
     }
+}
+
+/// A remark about each sizegate that has watched.
+fn head(observed: &Observed) -> String {
+    let mut lines = Vec::new();
+    for source in &observed.sources {
+        let (node, taken) = (&source.node, &source.taken);
+        let time = time_text(source.watched_seconds);
+        lines.push(format!("{node} has watched for {time}, until {taken}."));
+    }
+    if observed.sources.is_empty() {
+        let time = time_text(observed.watched().as_secs());
+        lines.push(format!("sizegate has watched for {time}."));
+    }
+    lines.extend(observed.window.map(window_text));
+
+    Vec::from_iter(lines.iter().map(|line| format!("{REMARK} {line}"))).join("\n")
+}
+
+/// A time such as `3h 12m`. Seconds matter only in the first minute.
+fn time_text(seconds: u64) -> String {
+    let rounded = match seconds {
+        ..60 => seconds,
+        _ => seconds - seconds % 60,
+    };
+    humantime::format_duration(Duration::from_secs(rounded)).to_string()
 }
 
 struct Writer<'a> {
@@ -159,10 +159,7 @@ impl Writer<'_> {
 
         for (target, rule) in self.revision.added() {
             let line = match rule.keeps {
-                Some(keeps) => self.keeper_line(&KeeperRule {
-                    selectors: rule.selectors.clone(),
-                    keeps,
-                }),
+                Some(keeps) => self.keeper_line(&rule.selectors, keeps),
                 None => {
                     let mut line = Line::new(&rule.selectors, self.revision.size(target));
                     explain(&mut line, self.revision, target);
@@ -181,28 +178,20 @@ impl Writer<'_> {
             self.file.append(line);
         }
 
-        let is_unusual = |target| {
-            self.revision
-                .basis(target)
-                .iter()
-                .any(|class| needs_reminder(class, self.revision.size(target)))
+        let revision = self.revision;
+        let revised = revision.revised();
+        let is_exceeded = |named: &u64| revised.iter().any(|it| revision.size(*it) > *named);
+        let is_unusual = |&target: &Target| {
+            let mut basis = revision.basis(target).iter();
+            basis.any(|class| needs_reminder(class, revision.size(target)))
         };
-        let named = self
-            .revision
-            .observations
-            .iter()
-            .filter_map(|it| it.class.broker_limit)
-            .max();
-        if let Some(named) = named.filter(|named| {
-            self.revision
-                .revised()
-                .into_iter()
-                .any(|target| self.revision.size(target) > *named)
-        }) {
+        let classes = revision.observations.iter().map(|it| it.class);
+        let named = classes.filter_map(|class| class.broker_limit).max();
+        if let Some(named) = named.filter(is_exceeded) {
             self.end.push(format!(
                 "{REMARK} The broker has named a limit of {named} bytes. Some limits are higher, for a forwarded message or for another protocol or upstream."
             ));
-        } else if self.revision.revised().into_iter().any(is_unusual) {
+        } else if revised.iter().any(is_unusual) {
             self.end.push(format!("{REMARK} {REMINDER}"));
         }
 
@@ -257,28 +246,26 @@ impl Writer<'_> {
         }
     }
 
-    fn keeper_line(&mut self, keeper: &KeeperRule) -> Line {
-        let mut line = Line::new(&keeper.selectors, self.keeper_size(keeper));
+    fn keeper_line(&mut self, selectors: &[Selector], keeps: RuleId) -> Line {
+        let mut line = Line::new(selectors, self.keeper_size(keeps));
         line.comment(format!(
             "# Keeps the limit of {}, which a rule below would outrank.",
-            self.kept(keeper)
+            self.kept(keeps)
         ));
         line
     }
 
     /// A rule on the command line keeps its size until the operator changes it, so its keeper is not lowered.
-    fn keeper_size(&mut self, keeper: &KeeperRule) -> u64 {
-        let kept = Target::InForce(keeper.keeps);
-        match self.command_line.line(SendLimit::Rule(keeper.keeps)) {
+    fn keeper_size(&mut self, keeps: RuleId) -> u64 {
+        let kept = Target::InForce(keeps);
+        match self.command_line.line(SendLimit::Rule(keeps)) {
             Some(_) => self.revision.size(kept).max(self.revision.old_size(kept)),
             None => self.revision.size(kept),
         }
     }
 
-    fn kept(&self, keeper: &KeeperRule) -> String {
-        let rule = self.revision.configured.rules.get(keeper.keeps.index());
-        rule.map(|it| selectors_text(it.selectors()))
-            .unwrap_or_default()
+    fn kept(&self, keeps: RuleId) -> String {
+        selectors_text(self.revision.selectors(Target::InForce(keeps)))
     }
 
     fn is_refused_today(&self, message: &Note) -> bool {
@@ -333,9 +320,9 @@ impl Writer<'_> {
             }
             ProposedChange::Exception(Exception { selectors, keepers }) => {
                 for keeper in keepers.iter().flatten() {
-                    let size = self.keeper_size(keeper);
+                    let size = self.keeper_size(keeper.keeps);
                     let line = Line::new(&keeper.selectors, size).with_size(size);
-                    let kept = self.kept(keeper);
+                    let kept = self.kept(keeper.keeps);
                     self.end.push(format!("# {line}  {REMARK} keeps the limit of {kept} under the rule below."));
                 }
                 let line = Line::new(selectors, *size).with_size(*size);
@@ -359,19 +346,13 @@ impl Writer<'_> {
 
 /// Writes above a line which messages it has to permit.
 fn explain(line: &mut Line, revision: &Revision<'_>, target: Target) {
-    let sent = || {
-        revision
-            .basis(target)
-            .iter()
-            .filter(|class| !class.is_job_copy())
-    };
-    let largest = sent().map(|class| class.largest.size).max();
-    let similar =
-        sent().filter(|class| largest.map(with_room) == Some(with_room(class.largest.size)));
-    line.set_largest(
-        largest,
-        similar.map(|class| class.last_seen.elapsed()).min(),
-    );
+    let mut sent = revision.basis(target).to_vec();
+    sent.retain(|class| !class.is_job_copy());
+    let largest = sent.iter().map(|class| class.largest.size).max();
+
+    sent.retain(|class| largest.map(with_room) == Some(with_room(class.largest.size)));
+    let ago = sent.iter().map(|class| class.last_seen.elapsed()).min();
+    line.set_largest(largest, ago);
     reasons(revision, target).for_each(|remark| line.comment(remark));
 }
 
@@ -418,19 +399,13 @@ fn edited_on_disk(policy: &Policy) -> Option<String> {
 }
 
 /// The problems that make the suggestion incomplete.
-fn problem_remarks(problems: &[ProblemReport]) -> impl Iterator<Item = String> {
-    let remarks = [
-        (
-            ProblemKind::Malformed,
-            "sizegate could not keep track of connections with malformed data: see sizegate top.",
-        ),
-        (
-            ProblemKind::ControlOversize,
-            "Any limit also enforces --max-control-size, which clients exceed: see the log.",
-        ),
-    ];
-    let applying = remarks
-        .into_iter()
-        .filter(|(kind, _)| problems.iter().any(|it| it.is(kind)));
-    applying.map(|(_, text)| format!("{REMARK} {text}"))
+fn problem_remarks(observed: &Observed) -> Vec<String> {
+    let mut remarks = Vec::new();
+    if observed.has_problem(&ProblemKind::Malformed) {
+        remarks.push(format!("{REMARK} sizegate could not keep track of connections with malformed data: see sizegate top."));
+    }
+    if observed.has_problem(&ProblemKind::ControlOversize) {
+        remarks.push(format!("{REMARK} Any limit also enforces --max-control-size, which clients exceed: see the log."));
+    }
+    remarks
 }

@@ -27,4 +27,4 @@ mod tests;
 mod trial;
 mod wishes;
 
-pub(super) use self::file::{Suggested, Watched, suggest};
+pub(super) use self::file::{Suggested, suggest};

@@ -289,16 +289,17 @@ impl<'a> Revision<'a> {
 
     /// The largest message that a rule in force may have without that being known, because its class has lost names.
     fn hidden_need(&self, target: Target) -> u64 {
+        let hides_name = |class: &SizeClass, selector: &Selector| match selector {
+            Selector::Client(_) => class.hidden.client,
+            Selector::Peer(_) => class.hidden.peer,
+            _ => false,
+        };
         let hides = |class: &SizeClass| {
             class.is_shared()
                 || self
                     .selectors(target)
                     .iter()
-                    .any(|selector| match selector {
-                        Selector::Client(_) => class.hidden.client,
-                        Selector::Peer(_) => class.hidden.peer,
-                        _ => false,
-                    })
+                    .any(|it| hides_name(class, it))
         };
         self.wanted()
             .find(|it| hides(it.class))

@@ -13,7 +13,7 @@ use std::ptr;
 use gate::Histogram;
 
 use super::revision::{Revision, Target};
-use crate::services::traffic::{ClientSums, SizeClass, with_room};
+use crate::services::traffic::{ClientRow, SizeClass, with_room};
 use crate::settings::cli::counted;
 use crate::tools::shared::draft::{Line, REMARK, size_text};
 use crate::tools::shared::text::bytes;
@@ -22,7 +22,7 @@ use crate::tools::shared::watch_time::Tightening;
 /// The lines of the summary. `proposals` is the number of rules that the file only proposes.
 pub(super) fn summary(
     revision: &Revision<'_>,
-    clients: &[ClientSums],
+    clients: &[ClientRow],
     proposals: usize,
 ) -> Vec<String> {
     let mut wider = Vec::new();
@@ -88,7 +88,7 @@ fn lowered(revision: &Revision<'_>) -> Vec<String> {
 }
 
 /// Describes the messages that a limit has to permit. It is empty if all of them are small.
-fn evidence(revision: &Revision<'_>, target: Target, clients: &[ClientSums]) -> String {
+fn evidence(revision: &Revision<'_>, target: Target, clients: &[ClientRow]) -> String {
     let basis = revision.basis(target);
     let Some(largest) = basis.iter().max_by_key(|class| class.largest.size) else {
         return String::new();
@@ -113,12 +113,12 @@ fn evidence(revision: &Revision<'_>, target: Target, clients: &[ClientSums]) -> 
 }
 
 /// A class gets only the first of similar messages within a second, but the counts of its client have all of the last day.
-fn count_almost_equal(class: &SizeClass, clients: &[ClientSums]) -> u64 {
+fn count_almost_equal(class: &SizeClass, clients: &[ClientRow]) -> u64 {
     let (note, sizes) = (&class.largest, almost_equal(class));
     let buckets = Histogram::bucket(*sizes.start())..=Histogram::bucket(*sizes.end());
-    let sender = clients.iter().find(|it| it.client == note.client);
+    let sender = clients.iter().find(|it| it.sums.client == note.client);
     sender.map_or(0, |sender| {
-        let [_, day] = sender.latest(note.direction);
+        let [_, day] = sender.sums.latest(note.direction);
         day.counts.get(buckets).unwrap_or_default().iter().sum()
     })
 }

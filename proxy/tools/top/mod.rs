@@ -43,18 +43,12 @@ pub(crate) fn show(args: &TopArgs) -> Result<(), EarlyExit> {
     }
 
     if !args.from.is_empty() {
+        let snapshots = Snapshots::read(&args.from)?;
         if args.json {
-            return Err(EarlyExit::done(
-                Snapshots::read(&args.from)?
-                    .report(Suggestion::Included, None)?
-                    .json(),
-            ));
+            let report = snapshots.report(Suggestion::Included, None)?;
+            return Err(EarlyExit::done(report.json()));
         }
-        return present(
-            args,
-            Snapshots::read(&args.from)?.report(Suggestion::Omitted, None)?,
-            None,
-        );
+        return present(args, snapshots.report(Suggestion::Omitted, None)?, None);
     }
 
     let instance = Instance::find("top", args.listen.as_deref())?;

@@ -56,18 +56,13 @@ pub(crate) fn everything(full: &FullReport, filter: &str) -> Vec<String> {
     let mut sections = vec![vec![headline(full)]];
     sections.extend(troubles.iter().map(|it| table(it).lines(ALL)));
     sections.extend(note);
-    sections.extend(others.iter().map(|(listing, most)| {
-        [
-            table(listing).lines(*most),
-            Vec::from_iter(listing.total.clone()),
-        ]
-        .concat()
-    }));
-    sections.extend(
-        [Sort::Messages, Sort::Bytes]
-            .into_iter()
-            .filter_map(|sort| busiest_addresses(scope, sort)),
-    );
+    for (listing, most) in &others {
+        let mut lines = table(listing).lines(*most);
+        lines.extend(listing.total.clone());
+        sections.push(lines);
+    }
+    sections.extend(busiest_addresses(scope, Sort::Messages));
+    sections.extend(busiest_addresses(scope, Sort::Bytes));
     sections.extend(sources(full).map(|it| it.lines(ALL)));
     let terms = legend().map(|(term, meaning)| [term, meaning.to_owned()]);
     sections
@@ -95,13 +90,8 @@ fn busiest_addresses(scope: &TableScope<'_>, sort: Sort) -> Option<Vec<String>> 
 }
 
 fn table(listing: &Listing<'_>) -> TitledTable {
-    let headings = Vec::from_iter(
-        listing
-            .printed
-            .iter()
-            .copied()
-            .filter(|heading| listing.has(*heading)),
-    );
+    let mut headings = listing.printed.clone();
+    headings.retain(|heading| listing.has(*heading));
     // Scripts read the numbers, so a last column replaces their marks.
     let is_bound = |row: &Row<'_>| {
         headings

@@ -20,21 +20,18 @@ pub(super) fn checks(
     let mut checks = Vec::new();
     let mut upstreams = BTreeSet::new();
 
-    for LocatedBroker {
-        name,
-        local,
-        published,
-        ..
-    } in brokers
-    {
-        let sockets = local
+    for broker in brokers {
+        let name = broker.name;
+        let sockets = broker
+            .local
             .iter()
             .filter_map(|address| serving(*address, listening));
         let own = BTreeSet::from_iter(sockets.map(|it| (it.owner, it.address.port())));
         let open = Vec::from_iter(
             public().filter(|socket| own.contains(&(socket.owner, socket.address.port()))),
         );
-        let forwarded = Vec::from_iter(public().filter(|socket| socket.is_among(published)));
+        let forwarded =
+            Vec::from_iter(public().filter(|socket| socket.is_among(&broker.published)));
 
         checks.push(match open.first() {
             None if !forwarded.is_empty() => CheckTopic::UpstreamPort.fail(
@@ -75,11 +72,9 @@ pub(super) fn checks(
                 .ok("the broker's Unix account has no other TCP port beyond loopback"),
         );
     }
-    checks.extend(
-        others
-            .iter()
-            .map(|(&port, sockets)| other_port(port, sockets, allowed, &holder_of)),
-    );
+    for (&port, sockets) in &others {
+        checks.push(other_port(port, sockets, allowed, &holder_of));
+    }
     checks
 }
 

@@ -40,11 +40,10 @@ pub(super) fn check_tls(files: &TlsFiles, now: SystemTime) -> Vec<Check> {
     let clients = files.clients.iter().filter_map(|it| listener_fault(it));
     let faults = clients.chain(files.upstream.as_deref().and_then(broker_fault));
     let faults = BTreeSet::from_iter(faults.map(|it| format!("a TLS file is faulty: {it}")));
-    let mut checks = Vec::from_iter(
-        faults
-            .into_iter()
-            .map(|it| CheckTopic::Tls.fail(it, CORRECT)),
-    );
+    let mut checks = Vec::new();
+    for fault in faults {
+        checks.push(CheckTopic::Tls.fail(fault, CORRECT));
+    }
 
     let lifetimes = files.lifetimes(now);
     for own in &lifetimes {
@@ -62,19 +61,17 @@ pub(super) fn check_tls(files: &TlsFiles, now: SystemTime) -> Vec<Check> {
             text += "; it is the issuer of the first one";
         }
 
-        checks.extend(match expiry {
-            Expiry::Distant => None,
-            Expiry::Soon => Some(CheckTopic::Tls.note(text).advise(RENEW)),
-            Expiry::Past if has_successor => {
-                Some(CheckTopic::Tls.note(text).advise(
-                    "Other CAs in that file are valid. If no peer needs this one, remove it.",
-                ))
-            }
-            Expiry::Past => Some(CheckTopic::Tls.fail(text, RENEW)),
-            Expiry::NotYetValid => Some(CheckTopic::Tls.fail(
+        checks.push(match expiry {
+            Expiry::Distant => continue,
+            Expiry::Soon => CheckTopic::Tls.note(text).advise(RENEW),
+            Expiry::Past if has_successor => CheckTopic::Tls
+                .note(text)
+                .advise("Other CAs in that file are valid. If no peer needs this one, remove it."),
+            Expiry::Past => CheckTopic::Tls.fail(text, RENEW),
+            Expiry::NotYetValid => CheckTopic::Tls.fail(
                 text,
                 "Check the clock, or use the earlier certificate until then.",
-            )),
+            ),
         });
     }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
 use gate::internal::{all_syntaxes, default_limit};
-use gate::policy::{Direction, Identity, Mode, Policy};
+use gate::policy::{Direction, Identity, Mode, Policy, RuleUsage};
 
 use super::{Check, CheckTopic, Status};
 use crate::services::names::without_signatures;
@@ -14,7 +14,11 @@ use crate::tools::shared::draft::size_text;
 
 /// `classes` show which kinds of clients the site has.
 pub(super) fn checks(policy: &Arc<Policy>, classes: &[SizeClass]) -> Vec<Check> {
-    let enforced = enforcement(policy);
+    let sent = |usage: &RuleUsage<'_>| usage.direction == Direction::ToBroker;
+    let mut rules = Vec::from_iter(policy.usage().filter(sent));
+    let default = rules.pop().expect("the default comes last");
+
+    let enforced = enforcement(policy.mode(), &default, &rules);
     match general_exemption(policy, classes).filter(|_| enforced.status != Status::Fail) {
         Some(rule) => vec![CheckTopic::Limits.fail(
             format!(
@@ -23,23 +27,17 @@ pub(super) fn checks(policy: &Arc<Policy>, classes: &[SizeClass]) -> Vec<Check> 
             ),
             "Give that rule a size, or narrow it to the clients that need it.",
         )],
-        None => [enforced].into_iter().chain(exemptions(policy)).collect(),
+        None => [enforced].into_iter().chain(exemptions(rules)).collect(),
     }
 }
 
 /// The rule that exempts even strangers. It has many spellings, such as `address:+/#` or a group of `*`, so this asks the matcher.
 fn general_exemption(policy: &Arc<Policy>, classes: &[SizeClass]) -> Option<Arc<str>> {
-    let notes = classes.iter().map(|it| &it.largest);
-    let mut kinds = HashSet::<_>::from_iter(notes.map(|note| {
-        (
-            note.syntax,
-            [
-                note.client.user.is_some(),
-                note.client_id().is_some(),
-                note.peer.is_ipv4(),
-            ],
-        )
-    }));
+    let mut kinds = HashSet::new();
+    for note in classes.iter().map(|class| &class.largest) {
+        let (has_user, has_id) = (note.client.user.is_some(), note.client_id().is_some());
+        kinds.insert((note.syntax, [has_user, has_id, note.peer.is_ipv4()]));
+    }
     if kinds.is_empty() {
         kinds.extend(all_syntaxes().map(|syntax| (syntax, [true; 3])));
     }
@@ -68,13 +66,7 @@ fn general_exemption(policy: &Arc<Policy>, classes: &[SizeClass]) -> Option<Arc<
 }
 
 /// Whether the size of sent messages is limited.
-fn enforcement(policy: &Policy) -> Check {
-    let mut rules = Vec::from_iter(
-        policy
-            .usage()
-            .filter(|it| it.direction == Direction::ToBroker),
-    );
-    let default = rules.pop().expect("the default comes last");
+fn enforcement(mode: Mode, default: &RuleUsage<'_>, rules: &[RuleUsage<'_>]) -> Check {
     let add_default =
         "Set --max-message-size. `sizegate suggest` proposes limits that fit the traffic.";
     let counted = counted(rules.len(), "rule");
@@ -83,7 +75,7 @@ fn enforcement(policy: &Policy) -> Check {
         0 if rules.iter().all(|it| it.limit.size.0 == 0) => {
             CheckTopic::Limits.fail("no limit is set for the size of sent messages", add_default)
         }
-        _ if policy.mode() == Mode::DryRun => CheckTopic::Limits.fail(
+        _ if mode == Mode::DryRun => CheckTopic::Limits.fail(
             "this is a dry run, so no limit is enforced",
             "Remove --dry-run.",
         ),
@@ -107,13 +99,7 @@ fn enforcement(policy: &Policy) -> Check {
 }
 
 /// A note if some rules lift the limit.
-fn exemptions(policy: &Policy) -> Option<Check> {
-    let mut rules = Vec::from_iter(
-        policy
-            .usage()
-            .filter(|it| it.direction == Direction::ToBroker),
-    );
-    rules.pop().expect("the default comes last");
+fn exemptions(mut rules: Vec<RuleUsage<'_>>) -> Option<Check> {
     rules.retain(|it| it.limit.size.0 == 0);
     let first = without_signatures(&rules.first()?.limit.rule);
     Some(CheckTopic::Limits.note(match rules.len() {

@@ -27,7 +27,8 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::site::Site;
 use self::site::SiteReport;
-use super::live::ask_for_checks;
+use super::live::ask::Instance;
+use super::live::facts::LiveQuestion;
 use crate::settings::cli::EarlyExit;
 use crate::settings::cli::subcommands::VerifyArgs;
 use crate::tools::shared::text::{json_text, printable};
@@ -68,10 +69,10 @@ enum CheckTopic {
 
 /// The output and the exit code. Fails if no sizegate answers.
 pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
-    let site: SiteReport =
-        serde_json::from_str(&ask_for_checks(args.listen.as_deref())?).map_err(|_| {
-            EarlyExit::failed("the running sizegate has another version; restart it with this one")
-        })?;
+    let json = Instance::find("verify", args.listen.as_deref())?.json(LiveQuestion::Checks)?;
+    let site: SiteReport = serde_json::from_str(&json).map_err(|_| {
+        EarlyExit::failed("the running sizegate has another version; restart it with this one")
+    })?;
 
     let mut checks = site.checks;
     if site.version.is_none() {

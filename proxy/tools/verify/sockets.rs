@@ -70,20 +70,12 @@ pub(super) fn locate(upstreams: &BTreeSet<String>) -> Vec<LocatedBroker<'_>> {
 
 impl<'a> LocatedBroker<'a> {
     fn new(name: &'a str, addresses: &[SocketAddr], published: &[PublishedPort]) -> Self {
-        let mut local = Vec::from_iter(
-            addresses
-                .iter()
-                .copied()
-                .filter(|it| is_own(it.ip().to_canonical())),
-        );
+        let mut local = addresses.to_vec();
+        local.retain(|it| is_own(it.ip().to_canonical()));
         let is_dialled = |port: &&PublishedPort| local.iter().any(|own| port.takes(*own));
-        let targets = Vec::from_iter(
-            published
-                .iter()
-                .filter(is_dialled)
-                .filter_map(|port| port.container)
-                .chain(addresses.iter().copied()),
-        );
+        let dialled = published.iter().filter(is_dialled);
+        let mut targets = Vec::from_iter(dialled.filter_map(|port| port.container));
+        targets.extend(addresses);
 
         let (own, others): (Vec<&PublishedPort>, Vec<_>) = published
             .iter()

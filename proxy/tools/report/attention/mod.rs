@@ -106,28 +106,19 @@ pub(crate) enum RowIndex {
 pub(super) fn attention(full: &FullReport) -> Vec<Attention> {
     let mut list = problems::findings(full);
     for direction in Direction::ALL {
-        let of_senders = senders(full).flat_map(|(index, row)| {
-            let rows = of_sender(full, row, direction).into_iter();
-            rows.map(move |whole| {
-                let parts = row
-                    .by_vhost
-                    .iter()
-                    .flat_map(|part| of_sender(full, part, direction));
-                let parts =
-                    parts.filter(|part| part.kind == whole.kind && !part.refusals.is_empty());
-                Attention {
-                    row: Some(index),
-                    by_vhost: parts
-                        .map(|part| Attention {
-                            row: Some(index),
-                            ..part
-                        })
-                        .collect(),
-                    ..whole
+        for (index, row) in senders(full) {
+            for mut whole in of_sender(full, row, direction) {
+                let parts = row.by_vhost.iter();
+                for mut part in parts.flat_map(|part| of_sender(full, part, direction)) {
+                    if part.kind == whole.kind && !part.refusals.is_empty() {
+                        part.row = Some(index);
+                        whole.by_vhost.push(part);
+                    }
                 }
-            })
-        });
-        list.extend(of_senders);
+                whole.row = Some(index);
+                list.push(whole);
+            }
+        }
         list.extend(of_unlisted_senders(full, direction));
     }
 
@@ -154,19 +145,10 @@ pub(super) fn attention(full: &FullReport) -> Vec<Attention> {
 }
 
 fn senders(full: &FullReport) -> impl Iterator<Item = (RowIndex, &GroupReport)> {
-    let users = full
-        .by_user
-        .iter()
-        .enumerate()
-        .filter(|(_, it)| it.user.is_some());
-    let clients = full
-        .by_client
-        .iter()
-        .enumerate()
-        .filter(|(_, it)| it.user.is_none());
-    users
-        .map(|(at, it)| (RowIndex::ByUser(at), it))
-        .chain(clients.map(|(at, it)| (RowIndex::ByClient(at), it)))
+    let users = (0..).map(RowIndex::ByUser).zip(&full.by_user);
+    let clients = (0..).map(RowIndex::ByClient).zip(&full.by_client);
+    let named = users.filter(|(_, row)| row.user.is_some());
+    named.chain(clients.filter(|(_, row)| row.user.is_none()))
 }
 
 /// The refusals of a sender with a row, or else whether it is near its limit.
@@ -193,42 +175,30 @@ fn of_sender(full: &FullReport, row: &GroupReport, direction: Direction) -> Vec<
         size: way.largest,
         limit: way.traffic.limit,
     };
+    let rule = &way.traffic.rule;
+    let mut entry = about_size(kind, &row.name, direction, count, largest, rule);
+    entry.age_seconds = way.largest_age_seconds;
+
     // Refusals that the list has lost are older than its newest one.
-    let newest = full.oversized.first().filter(|_| count > 0);
-    let age = newest.map(|entry| entry.message.age_seconds);
-    let has_ended = age.is_some_and(|age| Recency::of_age(full, age) == Recency::Ended);
-    vec![Attention {
-        recency: match has_ended {
-            true => Recency::Ended,
-            false => Recency::Recent,
-        },
-        outdated: has_ended.then_some(Outdated::Ended),
-        age_seconds: way.largest_age_seconds,
-        ..about_size(
-            kind,
-            &row.name,
-            direction,
-            count,
-            largest,
-            &way.traffic.rule,
-        )
-    }]
+    if count > 0
+        && let Some(newest) = full.oversized.first()
+        && Recency::of_age(full, newest.message.age_seconds) == Recency::Ended
+    {
+        entry.recency = Recency::Ended;
+        entry.outdated = Some(Outdated::Ended);
+    }
+    vec![entry]
 }
 
 fn of_unlisted_senders(full: &FullReport, direction: Direction) -> Vec<Attention> {
     let taken = BTreeSet::from_iter(senders(full).flat_map(|(_, row)| &row.refusals));
     let mut by_name = BTreeMap::<_, Vec<_>>::new();
-    for (at, entry) in full
-        .oversized
-        .iter()
-        .enumerate()
-        .filter(|(at, _)| !taken.contains(at))
-    {
-        let client = &entry.message.client;
-        by_name
-            .entry(client.user.as_ref().unwrap_or(&client.name))
-            .or_default()
-            .push(at);
+    for (at, entry) in full.oversized.iter().enumerate() {
+        if !taken.contains(&at) {
+            let client = &entry.message.client;
+            let name = client.user.as_ref().unwrap_or(&client.name);
+            by_name.entry(name).or_default().push(at);
+        }
     }
     by_name
         .iter()
@@ -284,25 +254,18 @@ fn over_limit(
             .clone()
             .map(|it| it.messages)
             .fold(0, u64::saturating_add);
-        let several_clients = linked(&full.oversized, &refusals).any(|entry| entry.several_clients);
-
+        let count = exact(kind).filter(|count| *count > 0).unwrap_or(listed);
+        let size = SizeAndLimit {
+            size: largest.size,
+            limit: largest.limit,
+        };
         let mut entry = Attention {
-            several_clients,
+            several_clients: linked(&full.oversized, &refusals).any(|it| it.several_clients),
             recency: Recency::of_refusal(full, most_current),
             outdated: most_current.outdated,
             age_seconds: messages.map(|it| it.age_seconds).min(),
             refusals: refusals.clone(),
-            ..about_size(
-                kind,
-                name,
-                direction,
-                exact(kind).filter(|count| *count > 0).unwrap_or(listed),
-                SizeAndLimit {
-                    size: largest.size,
-                    limit: largest.limit,
-                },
-                &largest.rule,
-            )
+            ..about_size(kind, name, direction, count, size, &largest.rule)
         };
         // The rule of the largest message does not explain what is refused now.
         if (&latest.rule, latest.limit) != (&largest.rule, largest.limit) {
@@ -320,37 +283,25 @@ fn over_limit(
 /// The marked rules that no row of the list names. A sender's row only knows the rule of its largest message.
 fn other_marked_rules(full: &FullReport, list: &[Attention]) -> Vec<Attention> {
     let named = BTreeSet::from_iter(list.iter().flat_map(|entry| &entry.rule));
-    let others = full
-        .rules
-        .iter()
-        .enumerate()
-        .filter(|(_, rule)| !named.contains(&rule.rule));
-
-    let rows = others.filter_map(|(at, rule)| {
-        let kind = match rule.mark? {
-            Mark::Near => Concern::Near,
-            Mark::TooLow => Concern::TooLow,
+    let mut entries = Vec::new();
+    for (at, rule) in full.rules.iter().enumerate() {
+        let kind = match rule.mark.filter(|_| !named.contains(&rule.rule)) {
+            Some(Mark::Near) => Concern::Near,
+            Some(Mark::TooLow) => Concern::TooLow,
+            None => continue,
         };
+
+        let name = without_flag(&rule.rule);
         let size = rule.recent_largest.unwrap_or(rule.largest);
-        let largest = SizeAndLimit {
-            size,
-            limit: rule.limit,
-        };
-        Some(Attention {
+        let limit = rule.limit;
+        let largest = SizeAndLimit { size, limit };
+        entries.push(Attention {
             row: Some(RowIndex::Rules(at)),
-            detail: format!("{} of {}", bytes(size), exact_limit(rule.limit)),
-            ..about_size(
-                kind,
-                without_flag(&rule.rule),
-                Direction::ToBroker,
-                0,
-                largest,
-                &rule.rule,
-            )
-        })
-    });
-
-    rows.collect()
+            detail: format!("{} of {}", bytes(size), exact_limit(limit)),
+            ..about_size(kind, name, Direction::ToBroker, 0, largest, &rule.rule)
+        });
+    }
+    entries
 }
 
 fn about_size(
@@ -366,18 +317,16 @@ fn about_size(
         (Direction::ToClient, 1) => (" delivery", "receive limit"),
         (Direction::ToClient, _) => (" deliveries", "receive limit"),
     };
-    let (severity, summary) = match kind {
-        Concern::Refused => (
-            Severity::Alarm,
-            format!("{}{noun} refused", count(messages)),
-        ),
-        Concern::DryRun => (
-            Severity::Warning,
-            format!("{}{noun} over in dry run", count(messages)),
-        ),
-        Concern::TooLow => (Severity::Warning, format!("{limit} too low")),
-        Concern::Near => (Severity::Warning, format!("near its {limit}")),
+    let summary = match kind {
+        Concern::Refused => format!("{}{noun} refused", count(messages)),
+        Concern::DryRun => format!("{}{noun} over in dry run", count(messages)),
+        Concern::TooLow => format!("{limit} too low"),
+        Concern::Near => format!("near its {limit}"),
         Concern::Problem => unreachable!("a problem has no size"),
+    };
+    let severity = match kind {
+        Concern::Refused => Severity::Alarm,
+        _ => Severity::Warning,
     };
 
     let source = match is_default(rule) {

@@ -12,6 +12,7 @@ use crate::services::traffic::Traffic;
 use crate::services::traffic::tests::{Message, fields_of, judged, message};
 use crate::settings::config::Setup;
 use crate::tools::merge::merge;
+use crate::tools::report::observed::Observed;
 use crate::tools::shared::draft::IDLE;
 
 /// A sizegate with a limits file, whose clients all write addresses in one way. A sender is `USER@CLIENT`. It
@@ -79,18 +80,13 @@ impl Site {
         let traffic = Traffic::new(tokio::time::Instant::now());
         let oversized = messages.iter().filter(|it| !self.send(&traffic, it));
         let oversized = oversized.cloned().collect();
-        let watched = Watched {
-            deliveries: &[],
-            earlier_classes: &[],
-            seconds: u64::MAX,
-            classes: &traffic.size_classes(),
-            job_copies: &traffic.job_copies(),
-            clients: &[],
-            problems: &[],
-            sources: &["sizegate has watched for 3h 12m.".to_owned()],
-            warnings: &[],
+        let observed = Observed {
+            uptime: std::time::Duration::from_secs((3 * 60 + 12) * 60),
+            classes: traffic.size_classes(),
+            job_copies: traffic.job_copies(),
+            ..Observed::default()
         };
-        (suggest(&watched, &self.config.settings.policy), oversized)
+        (suggest(&observed, &self.config.settings.policy), oversized)
     }
 
     /// Returns whether the message is within its limit.

@@ -118,6 +118,10 @@ pub(super) fn keys(controls: &Controls, width: u16) -> Line<'static> {
         Direction::ToBroker => "r received",
         Direction::ToClient => "s sent",
     };
+    let order = match controls.view {
+        View::Clients => "i by logins",
+        _ => "% by limit",
+    };
     let filter = "/ filter";
     let details = "Enter details";
 
@@ -128,11 +132,7 @@ pub(super) fn keys(controls: &Controls, width: u16) -> Line<'static> {
                 filter,
                 details,
                 measure,
-                if controls.view == View::Clients {
-                    "i by logins"
-                } else {
-                    "% by limit"
-                },
+                order,
                 span,
                 direction,
                 "l largest",
@@ -153,14 +153,10 @@ pub(super) fn keys(controls: &Controls, width: u16) -> Line<'static> {
         View::Problems | View::Rules => vec![filter, details, "→ more columns"],
     };
 
-    let last = format!(
-        "p {}  ? help  q quit",
-        if controls.is_paused {
-            "resume"
-        } else {
-            "pause"
-        }
-    );
+    let last = match controls.is_paused {
+        true => "p resume  ? help  q quit",
+        false => "p pause  ? help  q quit",
+    };
     let room = usize::from(width).saturating_sub(last.len() + 2);
     (spaced(own.into_iter().map(Span::from), "  ", room) + Span::from(last)).dim()
 }

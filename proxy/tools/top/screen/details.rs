@@ -39,12 +39,8 @@ pub(super) fn details(sheet: &mut Sheet, scope: &TableScope<'_>, row: &Row<'_>) 
         }
         Subject::Message(message) => {
             details.cells(row, &[WHO]);
-            if let Some(client) = scope
-                .full
-                .by_client
-                .iter()
-                .find(|row| is_row_of(row, &message.client))
-            {
+            let mut clients = scope.full.by_client.iter();
+            if let Some(client) = clients.find(|row| is_row_of(row, &message.client)) {
                 details.sheet.title("ITS CLIENT");
                 details.group(client);
             }
@@ -82,13 +78,8 @@ impl Details<'_> {
 
     fn user(&mut self, user: &GroupReport) {
         self.group(user);
-        let mut clients = Vec::from_iter(
-            self.scope
-                .full
-                .by_client
-                .iter()
-                .filter(|it| it.user == user.user && it.vhosts.is_subset(&user.vhosts)),
-        );
+        let mut clients = Vec::from_iter(&self.scope.full.by_client);
+        clients.retain(|it| it.user == user.user && it.vhosts.is_subset(&user.vhosts));
         clients.sort_by_key(|it| Reverse(it.sent.traffic.latest.hour.bytes));
         self.sheet.title(&format!(
             "ITS CLIENTS by bytes sent, {}",
@@ -96,10 +87,8 @@ impl Details<'_> {
         ));
         for it in clients {
             let name = it.client.as_ref().unwrap_or(&it.name);
-            self.sheet.field(
-                &bytes(it.sent.traffic.latest.hour.bytes),
-                &format!("{name} from {}", it.from),
-            );
+            let sent = bytes(it.sent.traffic.latest.hour.bytes);
+            self.sheet.field(&sent, &format!("{name} from {}", it.from));
         }
     }
 
@@ -206,18 +195,14 @@ impl Details<'_> {
         for group in senders {
             for way in [&group.sent, &group.received] {
                 if way.traffic.rule == rule.rule && way.largest > 0 {
-                    self.sheet.field(
-                        &share(way.limit_percent),
-                        &format!("{}, {}", group.name, bytes(way.largest)),
-                    );
+                    let text = format!("{}, {}", group.name, bytes(way.largest));
+                    self.sheet.field(&share(way.limit_percent), &text);
                 }
             }
         }
 
-        self.refusals(
-            &indexes(&full.oversized, |it| it.message.rule == rule.rule),
-            0,
-        );
+        let refusals = indexes(&full.oversized, |it| it.message.rule == rule.rule);
+        self.refusals(&refusals, 0);
     }
 
     /// `in_row` is the number of such messages that the row has counted, or 0.
@@ -255,14 +240,9 @@ impl Details<'_> {
                     Direction::ToBroker => "Sender",
                     Direction::ToClient => "Receiver",
                 };
-                self.sheet.field(
-                    role,
-                    &format!(
-                        "{name}; limit {}, set by {}",
-                        exact_limit(it.limit),
-                        it.rule
-                    ),
-                );
+                let limit = exact_limit(it.limit);
+                let text = format!("{name}; limit {limit}, set by {}", it.rule);
+                self.sheet.field(role, &text);
             }
 
             let text = format!(
@@ -328,10 +308,8 @@ impl Details<'_> {
                         it.vhost.as_ref().map(|vhost| format!("in {vhost}")),
                         it.peer.map(|peer| format!("from {peer}")),
                     ];
-                    self.sheet.field(
-                        label,
-                        &format!("{}: {}", it.name, joined(facts.iter().flatten())),
-                    );
+                    let text = format!("{}: {}", it.name, joined(facts.iter().flatten()));
+                    self.sheet.field(label, &text);
                     label = "";
                 }
             }
@@ -340,13 +318,10 @@ impl Details<'_> {
 }
 
 fn sums(sums: &Count) -> String {
-    if sums.messages == 0 {
-        return "nothing".to_owned();
-    }
-    let noun = if sums.messages == 1 {
-        "message"
-    } else {
-        "messages"
+    let noun = match sums.messages {
+        0 => return "nothing".to_owned(),
+        1 => "message",
+        _ => "messages",
     };
     format!(
         "{} in {} {noun}, {} over the limit",

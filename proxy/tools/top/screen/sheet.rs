@@ -27,11 +27,9 @@ impl Sheet {
         if !self.lines.is_empty() {
             self.lines.push(Line::default());
         }
-        self.lines.extend(
-            wrapped(title, self.width)
-                .into_iter()
-                .map(|it| Line::from(it).bold()),
-        );
+        for line in wrapped(title, self.width) {
+            self.lines.push(Line::from(line).bold());
+        }
     }
 
     pub(super) fn text(&mut self, text: &str) {

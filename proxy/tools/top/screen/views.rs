@@ -95,24 +95,23 @@ pub(super) fn draw(
         notes.text(&note);
     }
 
-    let has_chart = view == View::Overview || slot.is_some();
+    let chart_lines = match view == View::Overview || slot.is_some() {
+        true => chart::height(scope, area.height),
+        false => 0,
+    };
+    // Without rows, the notes are the answer, so they follow the titles.
+    let for_tables = match cursor.is_on_row() {
+        true => Fill(1),
+        false => Length(2 * listings.len() as u16),
+    };
+    let busiest_lines = match slot.is_some() && area.height >= MIN_FOR_BUSIEST {
+        true => (timeline::RANKED + HEAD_LINES) as u16,
+        false => 0,
+    };
     let [top, tables, busiest, bottom] = Layout::vertical([
-        Length(if has_chart {
-            chart::height(scope, area.height)
-        } else {
-            0
-        }),
-        // Without rows, the notes are the answer, so they follow the titles.
-        if cursor.is_on_row() {
-            Fill(1)
-        } else {
-            Length(2 * listings.len() as u16)
-        },
-        Length(if slot.is_some() && area.height >= MIN_FOR_BUSIEST {
-            (timeline::RANKED + HEAD_LINES) as u16
-        } else {
-            0
-        }),
+        Length(chart_lines),
+        for_tables,
+        Length(busiest_lines),
         Length(notes.height()),
     ])
     .areas(area);
@@ -206,13 +205,8 @@ fn draw_busiest(scope: &TableScope<'_>, slot: &SlotReport, area: Rect, buffer: &
     let listings = timeline::busiest(scope, slot);
     let mut grids = Vec::from_iter(listings.iter().map(|it| Grid::new(it, area.height)));
     // The name of a client includes its user, so the users make room for long names.
-    if grids.len() > 1
-        && grids
-            .iter()
-            .map(|it| it.essential_width() + 2)
-            .sum::<usize>()
-            > area.width.into()
-    {
+    let needed: usize = grids.iter().map(|it| it.essential_width() + 2).sum();
+    if grids.len() > 1 && needed > area.width.into() {
         grids.remove(0);
     }
     let widths = grids.iter().map(|it| Fill(it.essential_width() as u16));

@@ -24,14 +24,10 @@ pub(crate) fn rules<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             0 => "-".to_owned(),
             size => dated(size, rule.largest_age_seconds),
         };
+        let limit = rule.amount.clone();
         let cells = [
             (RULE, rule.rule.clone()),
-            (
-                LIMIT,
-                rule.amount
-                    .clone()
-                    .unwrap_or_else(|| (scope.limit)(rule.limit)),
-            ),
+            (LIMIT, limit.unwrap_or_else(|| (scope.limit)(rule.limit))),
             (LARGEST, largest),
             (APPLIED, rule.applied.clone()),
             (OVER_IN_WORDS, over(rule)),
@@ -64,24 +60,22 @@ pub(crate) fn rules<'a>(scope: &TableScope<'a>) -> Listing<'a> {
 }
 
 fn over(rule: &RuleReport) -> String {
-    let volumes = [(rule.refused, "refused"), (rule.would_refuse, "in dry run")].into_iter();
-    let volumes = volumes.filter(|(it, _)| it.messages > 0);
-    let volumes = volumes.map(|(it, what)| {
-        format!(
-            "{} {what} ({} in total)",
-            count(it.messages),
-            bytes(it.bytes)
-        )
-    });
-    let events = rule
-        .throttled
-        .iter()
-        .map(|(what, &it)| format!("{} {what}", count(it)));
-    let over = volumes.chain(events).reduce(|a, b| format!("{a}, {b}"));
-    match (over, rule.mark) {
-        (Some(over), Some(mark)) => format!("{over}, {mark}"),
-        (None, Some(mark)) => format!("0, but {mark}"),
-        (over, None) => over.unwrap_or_else(|| "0".to_owned()),
+    let mut parts = Vec::new();
+    for (load, what) in [(rule.refused, "refused"), (rule.would_refuse, "in dry run")] {
+        if load.messages > 0 {
+            let (messages, total) = (count(load.messages), bytes(load.bytes));
+            parts.push(format!("{messages} {what} ({total} in total)"));
+        }
+    }
+    for (what, &events) in &rule.throttled {
+        parts.push(format!("{} {what}", count(events)));
+    }
+
+    match rule.mark {
+        None if parts.is_empty() => "0".to_owned(),
+        None => parts.join(", "),
+        Some(mark) if parts.is_empty() => format!("0, but {mark}"),
+        Some(mark) => format!("{}, {mark}", parts.join(", ")),
     }
 }
 
@@ -195,9 +189,8 @@ pub(crate) fn other_limits<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     }
     // Unless the numbers are exact, they need the verdicts under the default in force, which a reload forgets.
     let covered = full.report.covered_seconds.day;
-    if let Some(seconds) = full
-        .reload_age_seconds
-        .filter(|&seconds| seconds <= covered)
+    if let Some(seconds) = full.reload_age_seconds
+        && seconds <= covered
         && exact_from > 0
         && traffic.limit > 0
     {

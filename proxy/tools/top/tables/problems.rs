@@ -18,11 +18,9 @@ pub(crate) fn attention<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             None if entry.name.is_empty() => "(site)",
             None => &entry.name,
         };
+        let several = if entry.several_clients { SEVERAL } else { "" };
         let cells = [
-            (
-                WHO,
-                name.to_owned() + if entry.several_clients { SEVERAL } else { "" },
-            ),
+            (WHO, format!("{name}{several}")),
             (WHAT, entry.summary.clone()),
             (AGO, entry.age_seconds.map_or("-".into(), age)),
             (DETAIL, with_mark(&entry.detail, entry.outdated)),
@@ -38,12 +36,8 @@ pub(crate) fn attention<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             Some(problem) => (&entry.summary, problem.rule.as_ref()),
             None => (&entry.name, None),
         };
-        Row::new(
-            (entry.kind, stable_key),
-            Subject::Attention(entry),
-            tone,
-            cells,
-        )
+        let key = (entry.kind, stable_key);
+        Row::new(key, Subject::Attention(entry), tone, cells)
     }));
 
     let entries = all.iter().filter(|entry| !entry.is_duplicate).count();
@@ -86,17 +80,15 @@ pub(crate) fn problems<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     }
 
     let rows = kept.map(|problem| {
-        let cells = [
+        let mut cells = vec![
             (CLIENT, client_names(problem)),
             (PROBLEM, problem.kind.clone()),
             (DETAIL, problem_detail(problem)),
             (COUNT, count(problem.count)),
             (AGO, age(problem.age_seconds)),
         ];
-        let cells = cells
-            .into_iter()
-            .chain(scope.vhosts(&problem.vhost))
-            .chain(problem.node.clone().map(|node| (NODE, node)));
+        cells.extend(scope.vhosts(&problem.vhost));
+        cells.extend(problem.node.clone().map(|node| (NODE, node)));
 
         // The IP address is that of the latest client, so it only identifies a problem without other names.
         let peer = problem
@@ -172,7 +164,7 @@ pub(crate) fn oversized<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             ip => format!("{name} {ip}"),
         };
 
-        let cells = [
+        let mut cells = vec![
             (WHO, name),
             (CLIENT, with_ip),
             (FROM, client.peer.to_string()),
@@ -185,10 +177,8 @@ pub(crate) fn oversized<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             (COUNT, count(message.messages)),
             (AGO, age(message.age_seconds)),
         ];
-        let cells = cells
-            .into_iter()
-            .chain(scope.vhosts(&client.vhost))
-            .chain(entry.node.clone().map(|node| (NODE, node)));
+        cells.extend(scope.vhosts(&client.vhost));
+        cells.extend(entry.node.clone().map(|node| (NODE, node)));
 
         let sender = client.user.as_ref().unwrap_or(&client.name);
         let key = (

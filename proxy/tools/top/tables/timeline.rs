@@ -30,29 +30,20 @@ pub(crate) fn slots<'a>(scope: &TableScope<'a>) -> Listing<'a> {
         let (total, lists) = slot.way(query.direction);
         let [users, clients] = scope.filter.busy(lists);
         let forwarded = slot.forwarded(query.direction);
-        let cells = [
+        let most = |measure| leader(lists, &users, &clients, measure).unwrap_or_default();
+        let mut cells = vec![
             (AGO, ago(slot)),
             (UTC, clock(scope, slot)),
             (BYTE_RATE, byte_rate(slot.rate(forwarded.bytes))),
             (MESSAGE_RATE, message_rate(slot.rate(forwarded.messages))),
             (OVER, count(total.refused)),
-            (
-                MOST_BYTES,
-                leader(lists, &users, &clients, Measure::Bytes).unwrap_or_default(),
-            ),
-            (
-                MOST_MESSAGES,
-                leader(lists, &users, &clients, Measure::Messages).unwrap_or_default(),
-            ),
+            (MOST_BYTES, most(Measure::Bytes)),
+            (MOST_MESSAGES, most(Measure::Messages)),
         ];
-
-        let unknown = has_unknown.then(|| {
-            (
-                UNATTRIBUTED,
-                unattributed(slot, query.direction, query.measure()),
-            )
-        });
-        let cells = cells.into_iter().chain(unknown);
+        if has_unknown {
+            let share = unattributed(slot, query.direction, query.measure());
+            cells.push((UNATTRIBUTED, share));
+        }
 
         let uptime = scope.full.report.uptime_seconds;
         let began = slot
@@ -119,21 +110,14 @@ pub(crate) fn busiest<'a>(scope: &TableScope<'a>, slot: &SlotReport) -> Vec<List
         let bound = bound(unknown.messages > 0);
 
         let rows = busy.iter().take(RANKED).map(|party| {
-            let cells = [
+            let bytes = format!("{bound}{}", byte_rate(slot.rate(party.bytes)));
+            let messages = format!("{bound}{}", message_rate(slot.rate(party.messages)));
+            let mut cells = vec![
                 (heading, party.name.clone()),
-                (
-                    BYTE_RATE,
-                    format!("{bound}{}", byte_rate(slot.rate(party.bytes))),
-                ),
-                (
-                    MESSAGE_RATE,
-                    format!("{bound}{}", message_rate(slot.rate(party.messages)))
-                        .replace("≥<0.1", ">0"),
-                ),
+                (BYTE_RATE, bytes),
+                (MESSAGE_RATE, messages.replace("≥<0.1", ">0")),
             ];
-            let cells = cells
-                .into_iter()
-                .chain(party.peer.map(|peer| (FROM, peer.to_string())));
+            cells.extend(party.peer.map(|peer| (FROM, peer.to_string())));
             Row::new(&party.name, Subject::Cells, Tone::Plain, cells)
         });
 
@@ -181,12 +165,10 @@ pub(crate) fn leader(
     } else {
         lists.unattributed_to_users
     };
-    let mark = if measure.of(unknown) > load(leader) {
-        " (?)"
-    } else {
-        ""
-    };
-    Some(format!("{}{mark}", leader.name))
+    Some(match measure.of(unknown) > load(leader) {
+        true => format!("{} (?)", leader.name),
+        false => leader.name.clone(),
+    })
 }
 
 /// The share of a slot whose clients are unknown, rounded up.

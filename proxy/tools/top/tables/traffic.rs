@@ -167,7 +167,8 @@ fn group<'a>(
     let logins = group
         .logins
         .map(|logins| format!("{}{}", bound(group.logins_is_lower_bound), count(logins)));
-    let cells = [
+    let peak = per_second.map_or("-".into(), |most| marked(count(most)));
+    let mut cells = vec![
         (heading, name),
         (PROTOCOL, group.protocol.clone()),
         (CONNECTIONS, group.connections.map_or("-".into(), count)),
@@ -179,42 +180,27 @@ fn group<'a>(
         (RULE, way.traffic.rule.clone()),
         (OVER, marked(count(over_limit))),
         (MESSAGES, marked(count(messages))),
-        (
-            PER_SECOND,
-            per_second.map_or("-".into(), |most| marked(count(most))),
-        ),
+        (PER_SECOND, peak),
         (SENT, marked(bytes(sent.bytes))),
         (RECEIVED, marked(bytes(received.bytes))),
     ];
 
-    let rates = way.now.into_iter().flat_map(|now| {
-        [
-            (NOW, byte_rate(now.bytes_per_second)),
-            (MESSAGES_NOW, message_rate(now.messages_per_second)),
-        ]
-    });
-    let cells = cells
-        .into_iter()
-        .chain(rates)
-        .chain(scope.vhosts(&group.vhosts));
+    if let Some(now) = way.now {
+        cells.push((NOW, byte_rate(now.bytes_per_second)));
+        cells.push((MESSAGES_NOW, message_rate(now.messages_per_second)));
+    }
+    cells.extend(scope.vhosts(&group.vhosts));
 
     let tone = match over_limit {
         0 if way.standing.is_some() && !is_earlier => Tone::Warning,
         _ => Tone::of(over_limit),
     };
-    let row = match heading {
-        USER => Row::new(
-            (&group.name, group.vhosts.first()),
-            Subject::User(group),
-            tone,
-            cells,
-        ),
-        _ => Row::new(
-            (&group.name, &group.user, &group.vhosts),
-            Subject::Client(group),
-            tone,
-            cells,
-        ),
+    let row = if heading == USER {
+        let key = (&group.name, group.vhosts.first());
+        Row::new(key, Subject::User(group), tone, cells)
+    } else {
+        let key = (&group.name, &group.user, &group.vhosts);
+        Row::new(key, Subject::Client(group), tone, cells)
     };
 
     // Among idle rows, the one that has loaded the broker most comes first.
@@ -238,38 +224,25 @@ pub(crate) fn addresses<'a>(scope: &TableScope<'a>, sort: Sort) -> Listing<'a> {
 
     let rows = kept.into_iter().map(|entry| {
         let marked = |figure: String| format!("{}{figure}", bound(entry.is_lower_bound));
-        let estimates = [
-            (
-                ESTIMATED_MESSAGES,
-                entry.load.map_or("-".into(), |load| count(load.messages)),
-            ),
-            (
-                ESTIMATED_BYTES,
-                entry.load.map_or("-".into(), |load| bytes(load.bytes)),
-            ),
-        ];
-        let cells = [
+        let largest = dated(entry.largest, entry.largest_age_seconds);
+        let mut cells = vec![
             (ADDRESS, entry.address.clone()),
             (USERS, listed(&entry.users)),
-            (
-                LARGEST,
-                marked(dated(entry.largest, entry.largest_age_seconds)),
-            ),
+            (LARGEST, marked(largest)),
             (LIMIT, (scope.limit)(entry.limit)),
             (SHARE, share(entry.limit_percent)),
             (RULE, entry.rule.clone()),
             (OVER, marked(count(entry.over_limit))),
         ];
-        let cells = cells
-            .into_iter()
-            .chain(estimates.into_iter().filter(|_| has_estimates))
-            .chain(scope.vhosts(&entry.vhosts));
-        Row::new(
-            &entry.address,
-            Subject::Address(entry),
-            Tone::of(entry.over_limit),
-            cells,
-        )
+        if has_estimates {
+            let messages = entry.load.map_or("-".into(), |load| count(load.messages));
+            let bytes = entry.load.map_or("-".into(), |load| bytes(load.bytes));
+            cells.extend([(ESTIMATED_MESSAGES, messages), (ESTIMATED_BYTES, bytes)]);
+        }
+        cells.extend(scope.vhosts(&entry.vhosts));
+
+        let tone = Tone::of(entry.over_limit);
+        Row::new(&entry.address, Subject::Address(entry), tone, cells)
     });
 
     Listing {
