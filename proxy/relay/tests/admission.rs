@@ -80,6 +80,7 @@ async fn after_a_hold_the_login_of_a_client_that_has_left_passes_only_with_finis
         ([PINGREQ, DISCONNECT].concat(), false),
         ([&subscription[..], &PINGREQ].concat(), false),
         ([&subscription[..], &DISCONNECT].concat(), true),
+        (SMALL.to_vec(), true),
         ([&subscription[..], SMALL, &DISCONNECT].concat(), true),
         ([subscription.repeat(1_000), SMALL.to_vec()].concat(), true),
         (large, true),

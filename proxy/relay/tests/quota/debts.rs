@@ -43,6 +43,21 @@ async fn a_departure_delays_only_the_client_that_returns() {
     }
 }
 
+/// The debt may be that of the client's own last connection, whose backlog has passed for this login.
+#[tokio::test(start_paused = true)]
+async fn a_debt_holds_no_login_that_the_broker_already_has() {
+    for script in [Script::Amqp091, Script::Amqp10] {
+        let shared = with_rules(RATE);
+        let login = script.begin(&shared, "c").await;
+        sleep(SECOND).await;
+        script.burst(&shared, "c", 5_000).await;
+
+        let start = Instant::now();
+        login.finish().await;
+        assert_eq!(start.elapsed(), Duration::ZERO, "{script:?}");
+    }
+}
+
 /// Once the broker has the client's open, it grants credit, and the messages for that credit would be lost.
 #[tokio::test(start_paused = true)]
 async fn a_debt_in_the_default_vhost_of_rabbitmq_holds_the_open_of_a_client_with_a_host_name() {
