@@ -62,7 +62,7 @@ pub(super) fn clients<'a>(
     denied.collect()
 }
 
-/// The new rules that would deny an observed client if it had come from their network, which its row cannot rule out.
+/// The new rules that may deny a client for an earlier IP address, whose date or value its row does not have.
 pub(super) fn uncertain_rules<'c>(
     change: &'c PlannedChange,
     observed: &Observed,
@@ -80,12 +80,13 @@ pub(super) fn uncertain_rules<'c>(
     let possible = observed.clients.iter().flat_map(|row| {
         let has_others = !row.peers.is_complete() && has_name(&row.sums.client);
         let others = peers.iter().copied().filter(move |_| has_others);
-        let all = row.peers.iter().chain(others);
-        all.map(|peer| Seen::of_row(row, peer))
+        let undated = row.peers.iter().filter(|_| observed.window.is_some());
+        let denial = |peer| Seen::of_row(row, peer).new_denial(change);
+        let listed = denial(row.sums.peer);
+        let rules = undated.chain(others).filter_map(denial);
+        rules.filter(move |rule| Some(*rule) != listed)
     });
-    possible
-        .filter_map(|seen| seen.new_denial(change))
-        .collect()
+    possible.collect()
 }
 
 /// The rules that are not enforced today.

@@ -267,10 +267,12 @@ impl<'a> Forecast<'a> {
 
         let matched = HashSet::<&str>::from_iter(self.newly_denied.iter().map(|it| &*it.rule));
         let rules = groups.iter().flat_map(|it| denied::new_rules(&it.change));
+        for rule in &uncertain {
+            let doubt = format!("{rule} may match an earlier IP address of a client.");
+            self.doubts.insert(doubt);
+        }
         for rule in rules.filter(|rule| !matched.contains(rule)) {
             if uncertain.contains(rule) {
-                let doubt = format!("{rule} may match an earlier IP address of a client.");
-                self.doubts.insert(doubt);
                 self.unknown_rules.insert(rule.to_owned());
             } else {
                 self.unmatched_rules.insert(rule.to_owned());

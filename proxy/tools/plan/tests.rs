@@ -273,9 +273,22 @@ fn an_earlier_address_is_in_doubt_under_since_and_forgotten_at_a_restart() {
     assert!(!text.contains("NEWLY DENIED"), "{text}");
     assert!(text.contains("may match an earlier IP address"), "{text}");
 
+    // The doubt remains beside another client that the rule certainly denies.
+    send_from(&mut site, "other", [2]);
+    let snapshots = Snapshots::of_answer(&site.node.0.snapshot()).unwrap();
+    let processes = snapshots.processes(Some(Duration::from_secs(60)));
+    for (rule, has_doubt) in [(RULE, true), ("--deny client:camera", false)] {
+        let text = planned(&processes, rule);
+        assert!(text.contains("NEWLY DENIED"), "{text}");
+        assert_eq!(text.contains("an earlier IP address"), has_doubt, "{text}");
+    }
+
     site.restart("", 60);
     send_from(&mut site, "camera", [1]);
-    assert_eq!(denied_by(&site, RULE), "unmatched");
+    assert_eq!(
+        denied_by(&site, "--deny client:camera,peer:10.0.0.2"),
+        "unmatched"
+    );
 }
 
 #[test]

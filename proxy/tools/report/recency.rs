@@ -66,7 +66,7 @@ impl Recency {
 
 /// Marks the problems and the refusals that have ended, or whose rule is no longer in force.
 pub(super) fn mark_outdated(full: &mut FullReport) {
-    let texts = Vec::from_iter(full.rules.iter().map(|it| without_signatures(&it.rule)));
+    let texts = Vec::from_iter(full.rules.iter().map(|it| comparable(&it.rule)));
     let in_force = CurrentRules::new(full, &texts);
     let if_ended = |recency| (recency == Recency::Ended).then_some(Outdated::Ended);
 
@@ -106,7 +106,6 @@ struct CurrentRules<'a> {
 impl<'a> CurrentRules<'a> {
     fn new(full: &FullReport, texts: &'a [String]) -> Self {
         let digests = HashSet::<&str>::from_iter(full.sources.iter().map(|it| &*it.digest));
-        // A denial has no limit, so an equals sign belongs to its selector.
         let with_limits = texts.iter().filter(|text| !text.starts_with("--deny "));
         Self {
             texts: texts.iter().map(String::as_str).collect(),
@@ -121,7 +120,7 @@ impl<'a> CurrentRules<'a> {
         if !self.is_known || is_altered(rule) {
             return None;
         }
-        let rule = without_signatures(rule);
+        let rule = comparable(rule);
         // Some limits come from no rule of the file, such as the least one for management addresses.
         let is_listed = [
             "--limit ",
@@ -139,6 +138,23 @@ impl<'a> CurrentRules<'a> {
             false => Some(Outdated::RuleDeleted),
         }
     }
+}
+
+/// The text of a rule with its selectors sorted, because their order has no meaning.
+fn comparable(rule: &str) -> String {
+    let rule = without_signatures(rule);
+    // A denial has no limit, so an equals sign belongs to its selector.
+    let name = match rule.starts_with("--deny ") {
+        true => &rule,
+        false => without_limit(&rule),
+    };
+    let Some((flag, selectors)) = name.split_once(' ') else {
+        return rule;
+    };
+
+    let mut selectors = Vec::from_iter(selectors.split(',').map(str::trim));
+    selectors.sort_unstable();
+    format!("{flag} {}{}", selectors.join(","), &rule[name.len()..])
 }
 
 /// The flag and the selectors of a rule. A default, such as `--rate 3msg/s`, has only a flag.
@@ -160,5 +176,6 @@ const RECORDED_ONCE: [ProblemKind; 8] = [
 ];
 /// The current rates cover as much.
 const NOW_SECONDS: u64 = 10;
-/// The delays of a connection are recorded only once a minute, so a shorter silence is no end.
-const RECENT_SECONDS: u64 = 70;
+/// A shorter silence is no end: the delays of a connection are recorded only once a minute, and paho pauses for two
+/// minutes between its attempts to log in.
+const RECENT_SECONDS: u64 = 130;

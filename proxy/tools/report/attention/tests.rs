@@ -302,10 +302,10 @@ async fn what_is_happening_comes_before_what_is_recent_and_what_has_ended() {
     let backlog = restrain(&site, Restraint::Delayed, RATE, device("", "meter7", 7));
     site.send("solved", "c", "t", 2_000);
     site.add_problem(ProblemKind::Tls, "renewed", "expired");
-    site.skip(50).await;
+    site.skip(10).await;
     site.send("recent", "c", "t", 2_000);
     site.send("near", "c", "t", 1_000);
-    site.skip(20).await;
+    site.skip(120).await;
     site.add_problem(ProblemKind::Malformed, "new", "why");
 
     assert_eq!(
@@ -322,7 +322,7 @@ async fn what_is_happening_comes_before_what_is_recent_and_what_has_ended() {
     );
     let mut desk = Desk::new(site.report());
     desk.expect("", &["meter7 client delayed", "!solved 1 refused"]);
-    desk.expect("/solved\n", &["solved 1 refused 1m ended; 2Ki"]);
+    desk.expect("/solved\n", &["solved 1 refused 2m ended; 2Ki"]);
 
     // A snapshot lacks the backlog, so it cannot tell what has ended.
     let [_, stored] = both_reports(&site);
@@ -336,7 +336,7 @@ async fn what_is_happening_comes_before_what_is_recent_and_what_has_ended() {
 async fn senders_that_the_list_of_refusals_has_lost_end_with_the_others() {
     let mut site = TestSite::new("--max-message-size 1Ki");
     (0..40).for_each(|number| site.send(&format!("u{number}"), "c", "t", 2_000));
-    for (seconds, ended) in [(0, 0), (120, 40)] {
+    for (seconds, ended) in [(0, 0), (130, 40)] {
         site.skip(seconds).await;
         let list = site.report().attention.into_iter();
         assert_eq!(list.filter(|it| it.outdated.is_some()).count(), ended);
@@ -394,6 +394,19 @@ fn an_entry_whose_rule_is_no_longer_in_force_is_marked_and_comes_last() {
             ],
         );
     }
+}
+
+#[test]
+fn a_rule_stays_in_force_if_only_the_order_of_its_selectors_changes() {
+    const DENIAL: &str = "--deny user:CN=a,client:c";
+    let mut site = TestSite::new(&format!("--limit user:u,client:c=1Ki\n{DENIAL}"));
+    site.send("u", "c", "t", 2_000);
+    restrain(&site, Restraint::Denied, DENIAL, device("CN=a", "c", 1));
+
+    site.node
+        .reload("--limit client:c,user:u=1Ki\n--deny client:c,user:CN=a");
+    let list = site.report().attention.into_iter();
+    assert_eq!(Vec::from_iter(list.map(|it| it.outdated)), [None, None]);
 }
 
 #[test]
@@ -472,7 +485,10 @@ fn a_denial_counts_its_ids_and_addresses_but_not_their_retries() {
         let lines = everything(&report, "client:d3").join("\n");
         expect(
             &lines,
-            &["0s 26", "client denied 6 addresses, 12 ids --deny"],
+            &[
+                "0s 26",
+                "client denied 6 addresses, 12 ids --deny user:sensor; latest from 10.0.0.5",
+            ],
         );
         Desk::new(report).expect("", &["user:sensor (6 addresses, 12 ids) client denied"]);
     }
@@ -531,7 +547,7 @@ async fn a_problem_that_is_not_repeated_while_it_lasts_does_not_end_by_its_age()
     site.add_problem(ProblemKind::OtherAddress, "u", "broker2:5672");
     let backlog = restrain(&site, Restraint::Delayed, RATE, device("u", "", 1));
     restrain(&site, Restraint::Overflow(None), RATE, device("u", "", 1));
-    site.skip(100).await;
+    site.skip(200).await;
 
     let ended = || {
         let problems = site.report().problems.into_iter();
