@@ -148,7 +148,9 @@ impl Waits {
 /// Fewer bytes arrive in one or two segments.
 const MIN_MARK: u64 = 3_000;
 /// Half of the smallest receive buffer, which is the highest mark that Linux accepts for it.
-pub(super) const MAX_MARK: u64 = 32 << 10;
+const MAX_MARK: u64 = 32 << 10;
+/// What a wait takes from its sender's window. The socket holds the whole mark only for a moment.
+pub(super) const USUALLY_GATHERED: usize = 24 << 10;
 /// Only a sender that has earned a large buffer gets this mark.
 pub(super) const FLOOD_MARK: usize = 1 << 20;
 /// Half of the delay of an acknowledgement.

@@ -21,7 +21,7 @@ use tokio::time::Instant;
 
 use super::buffers::{Buffer, LARGE};
 use super::claim::PermitClaim;
-use super::gather::{Coming, FLOOD_MARK, Gathering, MAX_MARK};
+use super::gather::{Coming, FLOOD_MARK, Gathering, USUALLY_GATHERED};
 use super::sink::Sink;
 use super::sizing::Sizing;
 use crate::relay::quota::read_ahead::{AheadFindings, ReadAhead};
@@ -615,7 +615,7 @@ impl Source {
         }
         // Unread bytes narrow the window, which slows a distant sender whose buffer could not grow. And until its size
         // is fixed, Linux may enlarge the buffer for a mark, and clamp the window to that mark.
-        if !self.sizes.may_leave_unread(MAX_MARK as usize) {
+        if !self.sizes.may_leave_unread(USUALLY_GATHERED) {
             return Coming::Unknown;
         }
 

@@ -71,7 +71,7 @@ const MEANINGS: [(&[Heading], &str); 15] = [
 #[rustfmt::skip]
 const MARKS: [(&str, &str); 9] = [
     ("0, but near", "a message of the last 35 days reached 80 % (too low: over 100 %)"),
-    ("ended", "it has not happened for over a minute, but stays listed for an hour"),
+    ("ended", "it has not happened for over two minutes, but stays listed for an hour"),
     ("at most", "includes messages that a rule may allow"),
     ("≥, at least", "may be too low, because a table was full"),
     ("since reload", "messages over the default from before the reload are missing"),

@@ -28,10 +28,9 @@ impl RecentFlight {
         now >= self.since + 2 * self.round_trip
     }
 
-    /// The part of a buffer that the sender needs to keep its speed. Over half of it may be the kernel's overhead, and
-    /// a sender that waits for its window has less in flight than it could have.
-    pub(super) fn needed_size(&self) -> usize {
-        4 * self.last_flight
+    /// The buffer in which the sender keeps its speed while some bytes stay unread. Half of it may be the kernel's overhead.
+    pub(super) fn needed_size(&self, unread: usize) -> usize {
+        2 * (self.last_flight + unread)
     }
 
     /// A sender may double its flight with each round trip, and half of a buffer may be the kernel's overhead. The

@@ -73,7 +73,7 @@ impl Growth {
 
     pub(super) fn may_leave_unread(&self, bytes: usize) -> bool {
         match (&self.flight, &self.receive) {
-            (Some(flight), Some(buffer)) => flight.needed_size() + bytes <= buffer.size(),
+            (Some(flight), Some(buffer)) => flight.needed_size(bytes) <= buffer.size(),
             _ => true,
         }
     }

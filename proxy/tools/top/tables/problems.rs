@@ -150,7 +150,7 @@ pub(crate) fn client_names(problem: &ProblemReport) -> String {
 
 pub(crate) fn problem_detail(problem: &ProblemReport) -> String {
     let mut text = with_backlog(&with_hint(problem), problem.waiting_bytes);
-    // The number of addresses stands in place of the client's names.
+    // With several addresses, the column of the client has only their number.
     if let (Some(2..), Some(peer)) = (problem.peer_count, problem.peer) {
         text += &format!("; latest from {peer}");
     }

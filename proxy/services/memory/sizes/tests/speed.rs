@@ -52,10 +52,11 @@ fn the_window_of_a_distant_upload_grows_before_it_is_used_up() {
 
 #[test]
 fn bytes_may_stay_unread_unless_the_window_limits_their_sender() {
-    const GATHERED: usize = 32 << 10;
+    const GATHERED: usize = 24 << 10;
     for (round_trip, megabits, can_grow, has_room) in [
         (15, 50, false, false),
-        (15, 20, false, false),
+        (15, 20, false, true),
+        (25, 20, false, false),
         (15, 50, true, true),
         (200, 50, true, true),
         (2, 20, false, true),
@@ -85,12 +86,12 @@ fn a_pause_between_two_messages_does_not_hide_a_full_window() {
     let mut upload = TestDirection::new(ReceiverKind::Broker, Some(round_trip), &memory);
 
     for _ in 0..200 {
-        upload.now += round_trip / 16;
+        upload.now += round_trip / 32;
         upload.next_batch(0);
     }
     upload.now += Duration::from_secs(60);
     upload.next_batch(0);
-    assert!(!upload.sizes.may_leave_unread(32 << 10));
+    assert!(!upload.sizes.may_leave_unread(24 << 10));
 }
 
 #[test]
