@@ -69,7 +69,7 @@ impl Facts {
         let reloads = traffic.reloads();
 
         // A broker names its own limit only to some clients, such as those with MQTT 5.0. That limit applies to the
-        // others too, so their size classes get it before the rules are compared with it.
+        // other clients too, so it is added to all size classes before the rules are compared with the broker's limit.
         let classes = brokers.share_limits(traffic.size_classes());
         let job_copies = brokers.share_limits(traffic.job_copies());
         let problems = self.problems(&RuleUse::new(classes.iter().chain(&job_copies), policy));

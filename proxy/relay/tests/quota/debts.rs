@@ -43,7 +43,7 @@ async fn a_departure_delays_only_the_client_that_returns() {
     }
 }
 
-/// The debt may be that of the client's own last connection, whose backlog has passed for this login.
+/// A login can release the backlog of the client's last connection. That debt must not hold the same login.
 #[tokio::test(start_paused = true)]
 async fn a_debt_holds_no_login_that_the_broker_already_has() {
     for script in [Script::Amqp091, Script::Amqp10] {
