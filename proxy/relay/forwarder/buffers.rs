@@ -61,7 +61,7 @@ impl Buffer {
     }
 
     /// Lets `read` add up to `most` bytes, for which there must be space. Returns their number.
-    #[inline]
+    #[inline(always)]
     pub(in crate::relay) fn poll_add(
         &mut self,
         most: usize,

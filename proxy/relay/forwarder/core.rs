@@ -2,12 +2,10 @@
 //!
 //! It asks the gate for a step, and for the next one only when this one is complete.
 
-use std::task::Context;
-
 use gate::internal::{Recorder, RelayGate};
 use gate::{Side, Step};
 
-use crate::relay::admission::Admission;
+use super::round::Round;
 use crate::relay::quota::Pacer;
 
 /// The current step of one direction.
@@ -75,43 +73,62 @@ impl Core {
         &mut self.pacer
     }
 
-    /// Begins the next step. The gate's own bytes are appended to `inject`. Under a rate, the task is woken when
-    /// it is first in the queue.
-    #[inline]
+    /// Begins the next step. The gate's own bytes are appended to `inject`.
+    #[inline(always)]
     pub(super) fn decide(
         &mut self,
-        cx: &mut Context<'_>,
+        round: &mut Round<'_, '_, '_>,
         input: &[u8],
-        gate: &mut dyn RelayGate,
-        mut admission: Option<&mut Admission>,
-        recorder: &mut Recorder<'_>,
         inject: &mut Vec<u8>,
     ) -> Ruling {
         assert_eq!(self.run, Run::Undecided, "one step at a time");
+        // Most clients have neither a rate nor a login that may have to wait, and must not pay for those.
+        let ruling = if round.admission.is_none() && self.pacer.is_none() {
+            let recorder = &mut Recorder::new(round.meter, round.observer);
+            Ruling::Step(ask(round.gate, self.from, input, recorder, inject))
+        } else {
+            self.ask_under_quotas(round, input, inject)
+        };
+
+        self.run = match ruling {
+            Ruling::Step(Step::Forward(bytes @ 1..)) => Run::Forward(bytes),
+            Ruling::Step(Step::Withhold(bytes @ 1..)) => Run::Withhold(bytes),
+            _ => Run::Undecided,
+        };
+        ruling
+    }
+
+    /// Shows the gate only the frames that may pass now, because it takes what it sees as sent. Under a rate, the task
+    /// is woken when it is first in the queue.
+    #[inline(never)]
+    fn ask_under_quotas(
+        &mut self,
+        round: &mut Round<'_, '_, '_>,
+        input: &[u8],
+        inject: &mut Vec<u8>,
+    ) -> Ruling {
+        let (from, gate) = (self.from, &mut *round.gate);
+        let recorder = &mut Recorder::new(round.meter, round.observer);
+        let mut admission = round.admission.as_deref_mut().filter(|it| it.watches(from));
         let mut needed = 0;
-        let step = loop {
-            // The gate sees only the frames that may pass now, because it takes what it sees as sent.
+        loop {
             let gate_input = match (&mut admission, &mut self.pacer) {
-                (Some(admission), _) => admission.gate_input(self.from, input, gate, inject),
-                (None, Some(pacer)) => pacer.gate_input(cx, input, gate, recorder),
+                (Some(admission), _) => admission.gate_input(from, input, gate, inject),
+                (None, Some(pacer)) => pacer.gate_input(round.cx, input, gate, recorder),
                 (None, None) => GateInput::Bytes(input.len()),
             };
             let shown = match gate_input {
                 GateInput::Bytes(len) => input.get(..len.max(needed)).unwrap_or(input),
                 // The gate may have frames of its own, or end the connection.
                 GateInput::Delay | GateInput::Await => &[],
-                GateInput::Step(step) => break step,
+                GateInput::Step(step) => return Ruling::Step(step),
             };
 
-            let step = match (gate.step(self.from, shown, recorder, inject), gate_input) {
+            let mut step = match (ask(gate, from, shown, recorder, inject), gate_input) {
                 (Step::More(_), GateInput::Delay) => return Ruling::Delayed,
                 (Step::More(_), GateInput::Await) => Step::Wait,
                 // The bytes have arrived, and were only hidden from the gate. Waiting for the socket would hang.
                 (Step::More(len), _) if len <= input.len() => {
-                    assert!(
-                        len > shown.len(),
-                        "the gate waits only for bytes that it lacks"
-                    );
                     needed = len;
                     continue;
                 }
@@ -119,19 +136,12 @@ impl Core {
             };
 
             match (admission, &mut self.pacer) {
-                (Some(admission), _) => break admission.review(self.from, step, gate, inject),
+                (Some(admission), _) => step = admission.review(from, step, gate, inject),
                 (None, Some(pacer)) => pacer.review(step, shown, gate, recorder),
                 (None, None) => {}
             }
-            break step;
-        };
-
-        self.run = match step {
-            Step::Forward(bytes @ 1..) => Run::Forward(bytes),
-            Step::Withhold(bytes @ 1..) => Run::Withhold(bytes),
-            _ => Run::Undecided,
-        };
-        Ruling::Step(step)
+            return Ruling::Step(step);
+        }
     }
 
     /// Records that `len` bytes of the step are complete.
@@ -158,4 +168,21 @@ impl Core {
             Run::Withhold(left) => Some(Step::Withhold(left)),
         }
     }
+}
+
+/// The gate's step for the bytes that it is shown.
+#[inline(always)]
+fn ask(
+    gate: &mut dyn RelayGate,
+    from: Side,
+    shown: &[u8],
+    recorder: &mut Recorder<'_>,
+    inject: &mut Vec<u8>,
+) -> Step {
+    let step = gate.step(from, shown, recorder, inject);
+    assert!(
+        !matches!(step, Step::More(len) if len <= shown.len()),
+        "the gate waits only for bytes that it lacks"
+    );
+    step
 }

@@ -30,7 +30,7 @@ mod source;
 use std::task::{Context, Poll, ready};
 
 use gate::contract::{FrameKind, FrameRole, Outline};
-use gate::internal::{Recorder, RelayGate};
+use gate::internal::RelayGate;
 use gate::{Reason, Side, Step};
 use tokio::task::coop::has_budget_remaining;
 use tokio::time::Instant;
@@ -187,19 +187,8 @@ impl<S: Socket> Forwarder<S> {
         }
 
         let from = self.core.from();
-        let input = self.source.input();
         let mut inject = Vec::new();
-        let recorder = &mut Recorder::new(round.meter, round.observer);
-        let admission = round.admission.as_deref_mut();
-        let admission = admission.filter(|it| it.watches(from));
-        let ruling = self.core.decide(
-            round.cx,
-            input,
-            round.gate,
-            admission,
-            recorder,
-            &mut inject,
-        );
+        let ruling = self.core.decide(round, self.source.input(), &mut inject);
         let Ruling::Step(step) = ruling else {
             ready!(self.poll_delayed(round, sockets));
             return Poll::Ready(None);
