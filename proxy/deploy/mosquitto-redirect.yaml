@@ -117,7 +117,7 @@ spec:
             - name: config
               mountPath: /rules
         - name: sizegate
-          image: registry.example/sizegate:0.1.11
+          image: registry.example/sizegate:0.1.12
           terminationMessagePolicy: FallbackToLogsOnError
           restartPolicy: Always
           args:
