@@ -2,9 +2,9 @@
 //!
 //! `container` reads the limit and the use. `pressure` derives a level from them, and [`Memory`] keeps that level current
 //! for all connections. Each direction of a connection has small buffers, and borrows larger ones from the `budget`
-//! while its receiver keeps up (`sizes`). `permits` bounds the clients that hold large TLS records. `stalls` lists the
-//! connections that are closed first, and `room` decides whether another client fits, and with which window it begins.
-//! `heap` returns freed memory to the system.
+//! while its receiver keeps up (`socket_buffers`). `permits` bounds the clients that hold large TLS records. `stalls`
+//! lists the connections that are closed first, and `room` decides whether another client fits, and with which window it
+//! begins. `heap` returns freed memory to the system.
 
 mod budget;
 mod container;
@@ -14,7 +14,7 @@ mod permits;
 mod pressure;
 mod room;
 mod run_queue;
-mod sizes;
+mod socket_buffers;
 mod stalls;
 mod state;
 #[cfg(test)]
@@ -27,6 +27,6 @@ pub(crate) use permits::{Permit, PermitOrder, Permits, WindowFit};
 pub(crate) use pressure::{Pressure, Rest, TurnMemory};
 pub(crate) use room::{ChargedBuffers, ClientCost, FirstBuffers, Reservation, Room};
 pub(crate) use run_queue::RunQueue;
-pub(crate) use sizes::{BufferSizes, ReceiverKind, Resize, SinkFacts, SourceFacts};
+pub(crate) use socket_buffers::{BufferSizes, ReceiverKind, Resize, SinkFacts, SourceFacts};
 pub(crate) use stalls::Stall;
 pub(crate) use state::Memory;

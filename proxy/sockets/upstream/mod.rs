@@ -1,17 +1,18 @@
 //! Connections to the broker.
 //!
 //! A connection takes these steps: resolve the name, try its addresses, send the PROXY header, and
-//! complete TLS. Probes take the same steps without a client.
+//! complete TLS. Probes take the same steps without a client. Whether a client tries again is decided in
+//! `relay/start/dial.rs`.
 
 mod mismatch;
 mod own;
 mod probe;
 mod proxy_header;
+mod refuse_while_down;
 mod resolve;
 mod socket;
 mod stagger;
 mod tls;
-mod watch;
 
 use std::fmt;
 use std::io;
@@ -27,7 +28,7 @@ use tokio_rustls::rustls::{self, AlertDescription, ClientConfig};
 pub(crate) use mismatch::{BrokerLeg, FIRST_BYTES};
 pub use own::{OwnConnectionEntry, OwnConnections};
 pub(crate) use probe::BrokerProbes;
-pub(crate) use watch::BrokerWatch;
+pub(crate) use refuse_while_down::BrokerWatch;
 
 use self::resolve::BrokerName;
 use self::socket::{DialPurpose, NoLocalPort, open};

@@ -3,8 +3,8 @@
 //! `tables` makes rows from a report, as a `query` and its `filter` choose them. `once` prints these rows, and `screen`
 //! draws them. Only `terminal` reads keys and waits.
 
-mod columns;
 mod filter;
+mod headings;
 mod keys;
 pub(super) mod once;
 pub(crate) mod page;

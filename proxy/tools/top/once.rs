@@ -2,11 +2,11 @@
 
 use std::time::SystemTime;
 
-use super::columns::{
+use super::filter::Filter;
+use super::headings::{
     ADDRESS, AGO, ESTIMATED_BYTES, ESTIMATED_MESSAGES, MESSAGE_RATE, NODE, OVER, USERS, VHOST,
     WATCHED, legend,
 };
-use super::filter::Filter;
 use super::query::{Query, Sort};
 use super::tables::{Listing, Row, TableScope, headline, limits, problems, timeline, traffic};
 use crate::tools::report::FullReport;

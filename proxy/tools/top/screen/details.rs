@@ -12,7 +12,7 @@ use crate::tools::report::links::{indexes, is_row_of, linked};
 use crate::tools::report::timeline::SlotReport;
 use crate::tools::report::{Count, GroupDirection, GroupReport, RuleReport};
 use crate::tools::shared::text::{Heading, age, bytes, count, exact_limit};
-use crate::tools::top::columns::{FROM, USERS, VHOST, WHO};
+use crate::tools::top::headings::{FROM, USERS, VHOST, WHO};
 use crate::tools::top::query::{Measure, Span};
 use crate::tools::top::tables::problems::{SEVERAL, client_names, problem_detail, result};
 use crate::tools::top::tables::timeline::{ago, clock, unattributed};

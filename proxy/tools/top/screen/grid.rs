@@ -13,7 +13,7 @@ use unicode_width::UnicodeWidthStr;
 
 use super::style_of;
 use crate::tools::shared::text::{Heading, printable};
-use crate::tools::top::columns::{CLIENT, DETAIL, MOST_FROM, OVER_IN_WORDS, PER_SECOND};
+use crate::tools::top::headings::{CLIENT, DETAIL, MOST_FROM, OVER_IN_WORDS, PER_SECOND};
 use crate::tools::top::tables::{Listing, Row};
 
 #[derive(Debug)]

@@ -3,7 +3,7 @@
 use super::sheet::Sheet;
 use crate::tools::report::FullReport;
 use crate::tools::shared::text::age;
-use crate::tools::top::columns::{ON_SCREEN, legend};
+use crate::tools::top::headings::{ON_SCREEN, legend};
 
 pub(super) fn help(sheet: &mut Sheet, full: &FullReport) {
     sheet.title("KEYS");

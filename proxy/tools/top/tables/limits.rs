@@ -6,7 +6,7 @@ use super::{Listing, Row, Subject, TableScope, Tone, dated};
 use crate::settings::cli::counted;
 use crate::tools::report::RuleReport;
 use crate::tools::shared::text::{age, bytes, count};
-use crate::tools::top::columns::*;
+use crate::tools::top::headings::*;
 use crate::tools::top::query::Span;
 
 pub(crate) fn rules<'a>(scope: &TableScope<'a>) -> Listing<'a> {

@@ -10,8 +10,8 @@ pub(super) mod traffic;
 use std::collections::HashSet;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use super::columns::VHOST;
 use super::filter::Filter;
+use super::headings::VHOST;
 use super::query::{Query, Span};
 use crate::services::traffic::ProblemKind;
 use crate::settings::cli::counted;

@@ -7,7 +7,7 @@ use crate::tools::report::attention::Severity;
 use crate::tools::report::links::linked;
 use crate::tools::report::recency::Recency;
 use crate::tools::shared::text::{age, bytes, count, with_backlog, with_hint, with_mark};
-use crate::tools::top::columns::*;
+use crate::tools::top::headings::*;
 use crate::tools::top::query::Span;
 
 pub(crate) fn attention<'a>(scope: &TableScope<'a>) -> Listing<'a> {

@@ -8,7 +8,7 @@ use super::{Listing, Row, Subject, TableScope, Tone, bound, byte_rate, message_r
 use crate::tools::report::marks::NO_USER;
 use crate::tools::report::timeline::{BusyLists, BusyReport, SlotReport};
 use crate::tools::shared::text::count;
-use crate::tools::top::columns::*;
+use crate::tools::top::headings::*;
 use crate::tools::top::query::Measure;
 
 /// The slots, the newest first. A filter keeps those that name a match.

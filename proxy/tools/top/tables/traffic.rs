@@ -10,7 +10,7 @@ use super::{
 use crate::settings::cli::counted;
 use crate::tools::report::{AddressReport, Count, GroupReport};
 use crate::tools::shared::text::{Heading, bytes, count};
-use crate::tools::top::columns::*;
+use crate::tools::top::headings::*;
 use crate::tools::top::query::{Measure, Sort, Span};
 
 pub(crate) fn users<'a>(scope: &TableScope<'a>) -> Listing<'a> {

@@ -1,4 +1,4 @@
-//! The columns and marks of `sizegate top`, and what they mean.
+//! The headings and marks of `sizegate top`, and what they mean. `tables` chooses the columns and fills them.
 
 use crate::tools::shared::text::Heading;
 
