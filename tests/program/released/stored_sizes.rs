@@ -135,3 +135,32 @@ fn a_snapshot_of_0_1_11_keeps_its_denials_and_the_ids_in_its_problems() {
         assert_eq!(report.pointer(path), Some(&expected), "{path}");
     }
 }
+
+#[test]
+fn a_snapshot_of_0_1_12_keeps_the_rules_of_its_problems_and_the_addresses_of_its_clients() {
+    let file = format!("{FOLDER}/snapshots/version-1-peers.json");
+    let report = |words: &[&str]| -> Value {
+        let mut command = program();
+        command.args(words).args(["--json", "--from", &file]);
+        serde_json::from_slice(&command.output().unwrap().stdout).unwrap()
+    };
+
+    let top = report(&["top"]);
+    for (path, expected) in [
+        ("/problems/1/kind", json!("client held")),
+        ("/problems/1/rule", json!("--rate user:logger=1msg/1h")),
+        ("/problems/1/claimed_client", json!("hall")),
+        ("/problems/3/rule", json!("--deny client:meter*")),
+        ("/problems/3/id_count", json!(3)),
+        ("/problems/3/peer_count", json!(2)),
+    ] {
+        assert_eq!(top.pointer(path), Some(&expected), "{path}");
+    }
+    assert!(top["problems"][1]["hint"].is_string(), "{top}");
+
+    // The camera has sent from this address first, and then from another one.
+    let limits = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&limits, "--deny peer:127.0.0.2").unwrap();
+    let plan = report(&["plan", limits.path().to_str().unwrap()]);
+    assert_eq!(plan["newly_denied"][0]["client"], "door", "{plan}");
+}

@@ -56,6 +56,7 @@ fn top_keeps_the_values_that_scripts_select() {
         let lines = concat!(
             include_str!("version_0_1_10/top-values.txt"),
             include_str!("version_0_1_11/top-values.txt"),
+            include_str!("version_0_1_12/top-values.txt"),
         );
         for line in lines.lines().filter(|line| !line.starts_with('#')) {
             expect_entry(&report, line, protocol);
