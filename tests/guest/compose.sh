@@ -59,7 +59,7 @@ scene_compose_reports_a_faulty_file_protects_mosquitto_and_upgrades() {
     follow_compose --force-recreate
     fails mosquitto_pub -h 127.0.0.1 -t demo -m anonymous
     fails prints '^next$' inspect .Config.Labels.release
-    follow_compose '--wait --build'
+    subfolder=proxy/deploy follow upgrade '--wait --build'
     prints '^next$' inspect .Config.Labels.release
     prints monthly/report compose exec -T sizegate /sizegate top --once
     only_the_small_message_arrives -h 127.0.0.1 -u camera -P secret
