@@ -37,8 +37,8 @@ fn a_drain_at_rabbitmq_survives_refusals() {
     poll_behind_refusals(broker.address, "/queues/polls", 1);
 }
 
-/// Artemis works a drain off later. If a renewal overtakes that, it returns the new credit without looking for a message.
-/// That can happen once for each refusal.
+/// Artemis works a drain off later. If a renewal overtakes that, it returns the new credit without sending the next
+/// message, which waits for further credit or the end of the link. That can happen once for each refusal.
 #[test]
 fn a_drain_at_artemis_survives_refusals() {
     let artemis = OtherBroker::artemis("");

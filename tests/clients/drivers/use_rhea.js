@@ -64,7 +64,14 @@ module.exports = (seen, { websocket, ...options }) => ({
         await once(receiver, 'receiver_open');
         receiver.drain = true;
         receiver.add_credit(1);
-        return Promise.race([once(receiver, 'message').then(() => 1), once(receiver, 'receiver_drained').then(() => 0)]);
+        const got = await Promise.race([
+            once(receiver, 'message').then(() => 1),
+            once(receiver, 'receiver_drained').then(() => 0),
+        ]);
+        // Artemis may have set a message aside for this link, which no other link would get while it is open.
+        receiver.close();
+        await once(receiver, 'receiver_close');
+        return got;
     },
     async close() {
         this.isClosing = true;
