@@ -10,7 +10,7 @@ use gate::protocols::Settings;
 
 use crate::compat::telemetry::Metrics;
 use crate::process::drain::{DrainOutcome, DrainTimes};
-use crate::process::reload::Reloader;
+use crate::process::reload_triggers::Reloader;
 use crate::process::signals::ReloadSignal;
 use crate::services::lifecycle::{Lifecycle, ShutdownStage};
 use crate::settings::config::{LimitsFile, TlsFiles};

@@ -5,7 +5,7 @@
 //! | `commands` | decides what a command line asks for |
 //! | `ports`, `run` | open the ports, start the threads, and stop them again |
 //! | `readiness`, `signals` | talk to the service manager |
-//! | `reload`, `expiry` | follow the limits file and the TLS files |
+//! | `reload_triggers`, `expiry` | follow the limits file and the TLS files |
 //! | `drain` | ends the connections one after the other |
 
 pub(crate) mod commands;
@@ -13,7 +13,7 @@ pub(crate) mod drain;
 mod expiry;
 mod ports;
 mod readiness;
-pub(crate) mod reload;
+pub(crate) mod reload_triggers;
 pub(crate) mod run;
 pub(crate) mod signals;
 #[cfg(test)]

@@ -17,7 +17,7 @@ use tracing::{error, info, warn};
 
 use super::drain::{DrainOutcome, DrainTimes, drain};
 use super::ports::{self, ClientPorts, ListeningSocket, PortError};
-use super::reload::Reloader;
+use super::reload_triggers::Reloader;
 use super::signals::{ReloadSignal, Signals};
 use crate::relay::{ClientReception, Relay, TimeShare};
 use crate::services::Services;

@@ -61,6 +61,7 @@ impl Buffer {
     }
 
     /// Lets `read` add up to `most` bytes, for which there must be space. Returns their number.
+    // Each read passes here. With two callers, the compiler would not inline it.
     #[inline(always)]
     pub(in crate::relay) fn poll_add(
         &mut self,

@@ -32,7 +32,7 @@ use super::forwarder::{Forwarder, Round, Source};
 use super::quota::Pacer;
 use super::record::ConnectionRecord;
 use super::shutdown::Shutdown;
-use super::start::dial::BrokerConnection;
+use super::start::dial_and_retry::BrokerConnection;
 use super::start::handshake::Handshake;
 use super::start::takeover::Takeover;
 use super::{Counted, Relay};

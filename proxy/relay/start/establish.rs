@@ -4,7 +4,7 @@ use gate::{Ending, Reason, Side};
 use tokio::time::Instant;
 use tracing::warn;
 
-use super::dial::{BrokerConnection, Dial, broker_lost, record_failure};
+use super::dial_and_retry::{BrokerConnection, Dial, broker_lost, record_failure};
 use crate::relay::Relay;
 use crate::relay::pump::{Pump, PumpEvent};
 use crate::services::telemetry::Milestone;

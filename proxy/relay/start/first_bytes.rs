@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 use tracing::warn;
 
 use super::detect::{Detection, detect, is_unknown_to_all, may_be_amqp, may_carry_messages};
-use super::dial::{BrokerConnection, Dial, broker_lost};
+use super::dial_and_retry::{BrokerConnection, Dial, broker_lost};
 use super::handshake::{Handshake, HandshakeMemory, SMALL_BUFFER};
 use crate::relay::Relay;
 use crate::relay::forwarder::Source;

@@ -4,13 +4,13 @@
 //! | --- | --- |
 //! | `first_bytes`, `detect` | find the protocol, and create the gate and the pump |
 //! | `establish` | runs the pump until the broker has answered |
-//! | `takeover`, `dial` | wait for the client's earlier connection, and connect to the broker |
+//! | `takeover`, `dial_and_retry` | wait for the client's earlier connection, and connect to the broker |
 //!
 //! Meanwhile, `handshake` bounds the client's time and memory, `time_share` the work for TLS, and `eviction` closes it in an
 //! emergency. Before all of that, `reception` tells the listener whether there is room for another client.
 
 mod detect;
-pub(super) mod dial;
+pub(super) mod dial_and_retry;
 pub(super) mod establish;
 pub(super) mod eviction;
 pub(super) mod first_bytes;
@@ -32,7 +32,7 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use self::detect::{is_remote, policy_address};
-use self::dial::{BrokerConnection, Dial, dial_again};
+use self::dial_and_retry::{BrokerConnection, Dial, dial_again};
 use self::first_bytes::start_relay;
 use self::handshake::Handshake;
 use self::time_share::Ticket;

@@ -31,7 +31,7 @@ use self::harness::runner::{dial_once, relay, spawn_relay};
 pub(super) use self::quota::rates::with_rate;
 use self::simulation::TestStream;
 use super::forwarder::buffers::LARGE;
-use super::start::dial::REDIAL;
+use super::start::dial_and_retry::REDIAL;
 use super::*;
 use crate::sockets::upstream::ConnectError;
 

@@ -7,6 +7,7 @@ mod actions;
 mod digest;
 pub(crate) mod limits;
 pub(crate) mod limits_file;
+mod limits_reload;
 mod listener;
 mod optional_certificates;
 mod problem;
@@ -23,7 +24,7 @@ mod warnings;
 use gate::protocols::Settings;
 
 pub(crate) use limits_file::differs_on_disk;
-pub use limits_file::{LimitsFile, LimitsReload};
+pub use limits_reload::{LimitsFile, LimitsReload};
 pub use listener::Destination;
 pub(crate) use listener::{ListenerConfig, client_cost};
 pub use problem::{Problem, Problems};

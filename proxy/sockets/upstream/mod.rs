@@ -2,7 +2,7 @@
 //!
 //! A connection takes these steps: resolve the name, try its addresses, send the PROXY header, and
 //! complete TLS. Probes take the same steps without a client. Whether a client tries again is decided in
-//! `relay/start/dial.rs`.
+//! `relay/start/dial_and_retry.rs`.
 
 mod mismatch;
 mod own;

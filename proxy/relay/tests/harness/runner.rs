@@ -8,7 +8,7 @@ use gate::protocols::Opening;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use crate::relay::start::dial::{BrokerConnection, Dial, dial_again};
+use crate::relay::start::dial_and_retry::{BrokerConnection, Dial, dial_again};
 use crate::relay::start::first_bytes::start_relay;
 use crate::relay::start::handshake::Handshake;
 use crate::relay::{Relay, establish, run_relay};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::SLACK;
-use crate::relay::start::dial::REDIAL;
+use crate::relay::start::dial_and_retry::REDIAL;
 use crate::relay::tests::simulation::world::play::Played;
 use crate::relay::tests::simulation::world::scene::{Dial, MAX_HOLD, SceneEnd};
 
