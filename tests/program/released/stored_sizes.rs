@@ -10,15 +10,25 @@ use super::FOLDER;
 use crate::support::Conversation;
 use crate::support::program;
 
+/// What a command prints for the snapshot in this file.
+fn printed(words: &[&str], file: &str) -> String {
+    let output = program()
+        .args(words)
+        .args(["--from", file])
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+fn top_report(file: &str) -> Value {
+    serde_json::from_str(&printed(&["top", "--json"], file)).unwrap()
+}
+
 #[test]
 fn the_first_version_of_a_snapshot_opens() {
     let file = format!("{FOLDER}/snapshots/version-1.json");
-    let printed = |words: &[&str]| {
-        let output = program().args(words).arg(&file).output().unwrap();
-        assert!(output.status.success(), "{output:?}");
-        String::from_utf8(output.stdout).unwrap()
-    };
-    let report: Value = serde_json::from_str(&printed(&["top", "--json", "--from"])).unwrap();
+    let report = top_report(&file);
     for (path, expected) in [
         ("/by_user/0/name", Value::from("büro")),
         ("/by_client/0/sent/day/bytes", 5_000_018.into()),
@@ -32,8 +42,8 @@ fn the_first_version_of_a_snapshot_opens() {
     for pointer in include_str!("version_0_1_6/top-keys.txt").lines() {
         assert!(report.pointer(pointer).is_some(), "{pointer}: {report}");
     }
-    assert!(printed(&["suggest", "--since=30d", "--from"]).contains("too old to date its sizes"));
-    let suggestion = printed(&["suggest", "--from"]);
+    assert!(printed(&["suggest", "--since=30d"], &file).contains("too old to date its sizes"));
+    let suggestion = printed(&["suggest"], &file);
     for line in [
         "# Backups are large.",
         "--limit 'address:backup/#=8Mi'",
@@ -48,18 +58,7 @@ fn the_first_version_of_a_snapshot_opens() {
 #[test]
 fn a_snapshot_of_0_1_8_keeps_its_ages_its_deliveries_and_the_broker_s_limit() {
     let file = format!("{FOLDER}/snapshots/version-1-dated.json");
-    let printed = |words: &[&str]| {
-        String::from_utf8(
-            program()
-                .args(words)
-                .args(["--from", &file])
-                .output()
-                .unwrap()
-                .stdout,
-        )
-        .unwrap()
-    };
-    let report: Value = serde_json::from_str(&printed(&["top", "--json"])).unwrap();
+    let report = top_report(&file);
     for pointer in include_str!("version_0_1_8/top-keys.txt").lines() {
         assert!(report.pointer(pointer).is_some(), "{pointer}: {report}");
     }
@@ -69,7 +68,7 @@ fn a_snapshot_of_0_1_8_keeps_its_ages_its_deliveries_and_the_broker_s_limit() {
     ]
     .map(|it| report.pointer(it).unwrap().as_u64());
     assert!(size > snapshot, "{report}");
-    let suggestion = printed(&["suggest"]);
+    let suggestion = printed(&["suggest"], &file);
     for part in [
         "\n--limit user:camera=2000000",
         "# --limit address:bridge/devices=2000000",
@@ -115,8 +114,7 @@ fn the_state_of_0_1_10_opens_whole_at_a_start_and_as_a_snapshot() {
 #[test]
 fn a_snapshot_of_0_1_11_keeps_its_denials_and_the_ids_in_its_problems() {
     let file = format!("{FOLDER}/snapshots/version-1-problems.json");
-    let top = program().args(["top", "--json", "--from", &file]).output();
-    let report: Value = serde_json::from_slice(&top.unwrap().stdout).unwrap();
+    let report = top_report(&file);
     for (path, expected) in [
         ("/problems/0/kind", json!("client id shared")),
         ("/problems/0/client_id", json!("gateway")),
@@ -139,13 +137,7 @@ fn a_snapshot_of_0_1_11_keeps_its_denials_and_the_ids_in_its_problems() {
 #[test]
 fn a_snapshot_of_0_1_12_keeps_the_rules_of_its_problems_and_the_addresses_of_its_clients() {
     let file = format!("{FOLDER}/snapshots/version-1-peers.json");
-    let report = |words: &[&str]| -> Value {
-        let mut command = program();
-        command.args(words).args(["--json", "--from", &file]);
-        serde_json::from_slice(&command.output().unwrap().stdout).unwrap()
-    };
-
-    let top = report(&["top"]);
+    let top = top_report(&file);
     for (path, expected) in [
         ("/problems/1/kind", json!("client held")),
         ("/problems/1/rule", json!("--rate user:logger=1msg/1h")),
@@ -161,6 +153,10 @@ fn a_snapshot_of_0_1_12_keeps_the_rules_of_its_problems_and_the_addresses_of_its
     // The camera has sent from this address first, and then from another one.
     let limits = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&limits, "--deny peer:127.0.0.2").unwrap();
-    let plan = report(&["plan", limits.path().to_str().unwrap()]);
+    let path = limits.path().to_str().unwrap();
+    let plan = program()
+        .args(["plan", path, "--json", "--from", &file])
+        .output();
+    let plan: Value = serde_json::from_slice(&plan.unwrap().stdout).unwrap();
     assert_eq!(plan["newly_denied"][0]["client"], "door", "{plan}");
 }
