@@ -10,7 +10,7 @@ use gate::policy::{Identity, Policy, Quota, QuotaKind};
 use super::hold::{HoldCause, Obstacle};
 use crate::relay::quota::Rate;
 use crate::relay::record::ConnectionRecord;
-use crate::services::quotas::{Leniency, Place, PlaceRequest, QuotaUsage};
+use crate::services::quotas::{Debtor, Leniency, Place, PlaceRequest, QuotaUsage};
 use crate::services::telemetry::{QuotaEvent, Restraint};
 
 /// A client's request for admission, with the names that its gate knows now.
@@ -100,7 +100,14 @@ impl Request<'_> {
 
         for (quota, owner) in self.usage.shares(self.policy, &names) {
             let keys = self.usage.debt_keys(quota, owner, &names);
-            if let Some(debt) = self.usage.debts.holding(keys, self.usage.now()) {
+            let debt = self.usage.debts.holding(keys, self.usage.now());
+
+            // A loop's hold also keeps out neighbours that keep the rate. So it needs a rule that applies to the
+            // names that the client has given, and a foreseen vhost is not enough.
+            let given = || self.usage.shares(self.policy, &self.names());
+            if let Some(debt) = debt
+                && (debt.debtor == Debtor::Client || given().contains(&(quota, owner)))
+            {
                 let (cause, rule) = (HoldCause::Debt(debt), Arc::clone(&quota.rule));
                 return Err(Obstacle { cause, rule });
             }

@@ -74,6 +74,22 @@ async fn a_debt_in_the_default_vhost_of_rabbitmq_holds_the_open_of_a_client_with
     }
 }
 
+/// Only a rule that selects by vhost depends on RabbitMQ's answer.
+#[tokio::test(start_paused = true)]
+async fn a_loop_in_the_default_vhost_of_rabbitmq_holds_no_neighbour_with_a_host_name() {
+    for (rule, seconds) in [("vhost:/=", 100), ("vhost:*=", 100), ("", 120)] {
+        let shared = with_rules(&format!("--rate {rule}10msg/s"));
+        for name in ["first", "second"] {
+            Script::RabbitMq.burst(&shared, name, 2_000).await;
+        }
+
+        let start = Instant::now();
+        sleep(100 * SECOND).await;
+        Script::RabbitMq.log_in(&shared, "neighbour").await;
+        assert_eq!(start.elapsed().as_secs(), seconds, "{rule}");
+    }
+}
+
 /// Other brokers take the host name as the vhost, so a rule for `/` or a default may not apply to their clients.
 #[tokio::test(start_paused = true)]
 async fn a_debt_holds_no_amqp10_client_whose_host_name_exempts_it() {
