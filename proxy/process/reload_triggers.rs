@@ -2,6 +2,7 @@
 //!
 //! Files are checked at a regular interval and after SIGHUP. Open connections keep their certificates,
 //! but use new limits. If a file is unusable, its previous contents stay in force.
+//! Whether the limits file has changed is decided in `settings/config/limits_reload.rs`.
 
 use std::future::pending;
 use std::sync::Arc;
