@@ -64,7 +64,7 @@ fn hint(signal: &str, times: Option<DrainTimes>) -> String {
     )
 }
 
-/// Handles SIGHUP, which reloads the limits file and the TLS files, through `reload`.
+/// Handles SIGHUP, which reloads the limits file and the TLS files, through `reload_triggers`.
 #[derive(Debug)]
 pub struct ReloadSignal(Signal);
 
