@@ -19,7 +19,7 @@ pub(crate) fn help() -> String {
         let words = flag.meaning.split(' ').map(str::to_owned).chain(default);
         wrap("        ", words, &mut text);
     }
-    text.extend([String::new(), NOTES.to_owned()]);
+    text.extend(["", NOTES, "", MANUAL].map(str::to_owned));
     text.join("\n")
 }
 
@@ -32,6 +32,7 @@ pub(crate) fn summary() -> String {
     let names = flags().into_iter().map(|flag| flag.name.to_owned());
     let others = names.filter(|name| !MAIN_FLAGS.contains(&format!("\n  {name} ")));
     wrap("  ", others, &mut text);
+    text.extend([String::new(), MANUAL.to_owned()]);
     text.join("\n")
 }
 
@@ -90,11 +91,15 @@ const MAIN_FLAGS: &str = "
   --upstream HOST:PORT     the broker
   --max-message-size SIZE  the largest message that a client may send
   --limit RULE             a limit for certain clients or addresses
+  --rate RULE              slow certain clients down
+  --deny SELECTORS         disconnect certain clients, and keep them out
   --limits-file FILE       limits that can change without a restart
   --dry-run                only count and log what would be refused
   --no-advertise           do not advertise limits to clients
   --live ADDR:PORT         a page that shows who sends what
   --check                  print the configuration or its problems, and exit";
+
+const MANUAL: &str = "The manual is docs/README.md in sizegate's source code.";
 
 pub(super) const NOTES: &str = "\
 A flag and its value may also be joined: --flag=value.

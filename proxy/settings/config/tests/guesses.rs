@@ -28,6 +28,18 @@ fn the_short_help_fits_a_screen_and_names_exactly_the_flags_that_exist() {
 }
 
 #[test]
+fn the_short_help_explains_how_to_stop_a_client_and_names_the_manual() {
+    let (_, summary) = output("-h");
+    for text in [
+        "\n  --rate RULE ",
+        "\n  --deny SELECTORS ",
+        "docs/README.md",
+    ] {
+        assert!(summary.contains(text), "{text}: {summary}");
+    }
+}
+
+#[test]
 fn a_guess_gets_one_line_with_the_command_signal_or_flag_that_was_meant() {
     for (line, advice) in [
         ("sugest --from a.json", "mean sizegate suggest?"),
