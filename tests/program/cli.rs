@@ -63,9 +63,9 @@ fn the_help_and_a_bare_sizegate_propose_the_command_of_the_readme() {
             assert!(text.contains(flag), "{flag}: {text}");
         }
     }
-    let limits = "--max-message-size 1Mi --limit 'address:backup/#=8Mi'";
+    let limits = "--max-message-size 1Mi --limit 'address:backup/#=8Mi' --no-advertise";
     assert!(readme.contains(limits));
-    assert!(first_screen.contains(&format!("{limits} --no-advertise")));
+    assert!(first_screen.contains(limits));
     for command in ["sizegate top", "sizegate suggest", "sizegate explain"] {
         assert!(first_screen.contains(command), "{first_screen}");
     }

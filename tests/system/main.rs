@@ -23,6 +23,7 @@ mod devices;
 mod drain;
 mod failover;
 mod faults;
+mod for_developers;
 mod full_broker;
 mod java_and_go;
 mod kubernetes;

@@ -33,20 +33,14 @@ fn the_example_of_the_readme_also_refuses_200_mb_and_needs_no_rule() {
         .concat();
     let page = format!("{commands}```text\n{}\n```", example[2..].join("\n"));
     assert!(page.contains("-c 1500000 "));
-    // The README names this flag for a message over the client's largest limit, which mosquitto_pub would withhold.
-    assert!(readme.contains("add `--no-advertise`"));
-    let unadvertised = page.replace(example[0], &format!("{} --no-advertise", example[0]));
     // mosquitto 2.1 needs this setting.
-    let setting = readme
-        .split('`')
-        .find(|it| it.starts_with("max_packet_size "));
-    let broker = format!("echo {} >FILE; mosquitto -c FILE -p", setting.unwrap());
-    let larger = unadvertised
+    let broker = "echo max_packet_size 250000000 >FILE; mosquitto -c FILE -p";
+    let larger = page
         .replace("1500000", "200000000")
         .replace("1500019", "200000020")
-        .replace("mosquitto -p", &broker);
-    let without_rule = unadvertised.replace("--limit 'address:backup/#=8Mi'", "");
-    assert!(without_rule != unadvertised);
+        .replace("mosquitto -p", broker);
+    let without_rule = page.replace("--limit 'address:backup/#=8Mi'", "");
+    assert!(without_rule != page);
     for page in [page, larger, without_rule] {
         follow(&page, [1884, 1883]);
     }

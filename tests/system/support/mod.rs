@@ -11,7 +11,7 @@ mod rabbitmq;
 mod round_trip;
 
 pub use ::support::*;
-pub use driver::Driver;
+pub use driver::{Driver, JAVA};
 pub use mosquitto::Mosquitto;
 pub use other_brokers::OtherBroker;
 pub use program::{Output, Running, installed, interpreted, python};
