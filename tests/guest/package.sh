@@ -123,7 +123,7 @@ scene_the_released_unit_works_and_its_drop_in_survives_the_move_to_the_package()
     systemctl reload sizegate
     only_the_small_message_arrives -p 1885
 
-    follow reference/service reenable
+    follow upgrade reenable
     prints '^/usr/bin/sizegate$' readlink "/proc/$(property MainPID)/exe"
     prints '^/usr/lib/' realpath /etc/systemd/system/multi-user.target.wants/sizegate.service
     only_the_small_message_arrives -p 1885

@@ -156,6 +156,7 @@ fn all_links_resolve_and_the_index_lists_each_page() {
         .canonicalize()
         .unwrap();
     let index = root.join("docs/README.md");
+    let index_of_notes = root.join("docs/design.md");
     let mut pages = files_in(&root.join("docs"), "md");
     pages.push(root.join("CHANGELOG.md"));
     // Released alerts name this page, which only leads to the guide.
@@ -189,7 +190,11 @@ fn all_links_resolve_and_the_index_lists_each_page() {
                 anchor.is_empty() || anchors(&target).contains(&anchor.to_owned()),
                 "{page:?}: {link}: no such heading"
             );
-            if *page == index {
+            let its_index = match target.starts_with(root.join("docs/design")) {
+                true => &index_of_notes,
+                false => &index,
+            };
+            if page == its_index {
                 unlisted.retain(|it| *it != target);
             }
         }
