@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::time::Duration;
 
 use gate::internal::{denials, denying_rule, split_user};
 use gate::policy::{AddressSyntax, Identity, Policy, Selector};
@@ -10,6 +11,7 @@ use serde::Serialize;
 use super::change::PlannedChange;
 use crate::services::names::ClientKey;
 use crate::services::traffic::{ClientRow, MOST_CLIENTS};
+use crate::tools::report::SPAN_SECONDS;
 use crate::tools::report::observed::Observed;
 
 /// A client that may log in today, and would be denied.
@@ -77,7 +79,9 @@ pub(super) fn uncertain_rules<'c>(
 
     // A client without names is known by its only IP address.
     let has_name = |names: &ClientKey| names.user.is_some() || names.client.is_some();
-    let possible = observed.clients.iter().flat_map(|row| {
+    let is_in_period = |row: &&ClientRow| observed.window.is_none_or(|it| was_active(row, it));
+    let rows = observed.clients.iter().filter(is_in_period);
+    let possible = rows.flat_map(|row| {
         let has_others = !row.peers.is_complete() && has_name(&row.sums.client);
         let others = peers.iter().copied().filter(move |_| has_others);
         let undated = row.peers.iter().filter(|_| observed.window.is_some());
@@ -87,6 +91,18 @@ pub(super) fn uncertain_rules<'c>(
         rules.filter(move |rule| Some(*rule) != listed)
     });
     possible.collect()
+}
+
+/// Whether a client has a dated size or a counted message that may be from this time before now.
+fn was_active(row: &ClientRow, time: Duration) -> bool {
+    // Only its largest sizes have dates, so the counts have to show the smaller messages.
+    let figures = row.sums.figures();
+    let counted =
+        [figures.sent, figures.received].map(|sums| match time.as_secs() <= SPAN_SECONDS.hour {
+            true => sums.hour.messages(),
+            false => sums.day.messages(),
+        });
+    counted != [0, 0] || row.peaks.sightings().any(|seen| seen.is_within(time))
 }
 
 /// The rules that are not enforced today.

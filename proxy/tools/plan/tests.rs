@@ -291,6 +291,40 @@ fn an_earlier_address_is_in_doubt_under_since_and_forgotten_at_a_restart() {
     );
 }
 
+#[tokio::test(start_paused = true)]
+async fn only_a_client_within_the_period_casts_doubt_on_a_denial() {
+    const DAY: u64 = 86_400;
+    let has_doubt = |site: &TestSite, days: u64| {
+        let snapshots = Snapshots::of_answer(&site.node.0.snapshot()).unwrap();
+        let processes = snapshots.processes(Some(Duration::from_secs(days * DAY)));
+        let text = planned(&processes, "--deny peer:10.9.9.9");
+        let has_doubt = text.contains("may match an earlier IP address");
+        assert_eq!(text.contains("NOTHING SEEN"), !has_doubt, "{text}");
+        has_doubt
+    };
+
+    // The IP addresses of a client are incomplete after too many of them, and after a restart.
+    let mut site = TestSite::new("");
+    site.send("fleet", "retired", "t", 100_000);
+    send_from(&mut site, "retired", 1..=9);
+    for _ in 0..40 * 6 {
+        site.skip(DAY / 6).await;
+    }
+    site.send("fleet", "current", "t", 100_000);
+    assert_eq!([30, 50].map(|days| has_doubt(&site, days)), [false, true]);
+
+    // A small message does not renew the date of the largest one.
+    let state = site.node.0.snapshot();
+    send_from(&mut site, "retired", [9]);
+    assert!(has_doubt(&site, 30));
+
+    let mut site = TestSite::new("");
+    site.node.0.services.traffic.expect_earlier_sizes();
+    crate::tools::snapshot::restore(state.as_bytes(), &site.node.0.services).unwrap();
+    site.send("fleet", "current", "t", 100_000);
+    assert_eq!([30, 50].map(|days| has_doubt(&site, days)), [false, true]);
+}
+
 #[test]
 fn a_denial_is_unknown_if_its_client_has_had_too_many_addresses() {
     let mut site = TestSite::new("");
