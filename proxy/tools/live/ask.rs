@@ -21,7 +21,7 @@ use crate::tools::snapshot::{self, Snapshots};
 #[derive(Debug)]
 pub(crate) struct Instance {
     /// The address of its first listener.
-    listen: String,
+    pub(super) listen: String,
 }
 
 /// Asks a running sizegate for a snapshot. Also returns a warning for standard error.
@@ -78,7 +78,7 @@ impl Instance {
                 wanted,
                 &socket::find().unwrap_or_default(),
                 ask_for_listeners,
-            ),
+            )?,
         };
         match <[String; 1]>::try_from(found) {
             Ok([listen]) => Ok(Self { listen }),
@@ -110,7 +110,7 @@ impl Instance {
                     "no sizegate has {listen} as a listener, or it answers only its own user and root; running: {}",
                     running.join(" | ")
                 ),
-                _ => format!("no answer from sizegate on {listen}: {error}"),
+                _ => no_answer(listen, &error),
             })
         })?;
         if json.is_empty() {
@@ -122,24 +122,30 @@ impl Instance {
 }
 
 /// The first listeners of the sizegates that an address can mean, or else that address. An exact match wins, and then a
-/// first listener.
+/// first listener. Fails if the address may belong only to a sizegate that has not answered in time.
 pub(super) fn candidates(
     wanted: SocketAddr,
     running: &[String],
-    listeners_of: impl Fn(&str) -> Vec<String>,
-) -> Vec<String> {
+    listeners_of: impl Fn(&str) -> io::Result<Vec<String>>,
+) -> Result<Vec<String>, EarlyExit> {
     let exact = wanted.to_string();
     // Only the first listener is known without a question.
     if running.contains(&exact) {
-        return vec![exact];
+        return Ok(vec![exact]);
     }
 
     let is_meant = |listen: &String| listen.parse().is_ok_and(|own| can_mean(wanted, own));
     let mut found = Vec::new();
+    let mut timeout = None;
     for first in running {
-        let listeners = listeners_of(first);
+        let listeners = listeners_of(first).unwrap_or_else(|error| {
+            if error.kind() == io::ErrorKind::TimedOut {
+                timeout = Some(no_answer(first, &error));
+            }
+            Vec::new()
+        });
         if listeners.contains(&exact) {
-            return vec![first.clone()];
+            return Ok(vec![first.clone()]);
         }
         if is_meant(first) || listeners.iter().any(is_meant) {
             found.push(first.clone());
@@ -149,7 +155,15 @@ pub(super) fn candidates(
     if found.iter().any(is_meant) {
         found.retain(is_meant);
     }
-    if found.is_empty() { vec![exact] } else { found }
+    match timeout {
+        _ if !found.is_empty() => Ok(found),
+        Some(why) => Err(EarlyExit::failed(why)),
+        None => Ok(vec![exact]),
+    }
+}
+
+fn no_answer(listen: &str, error: &io::Error) -> String {
+    format!("no answer from sizegate on {listen}: {error}")
 }
 
 /// `:1883` finds `127.0.0.1:1883`, and `localhost:1883` finds `[::]:1883`.
@@ -159,15 +173,14 @@ fn can_mean(wanted: SocketAddr, listen: SocketAddr) -> bool {
         && (wanted.ip().is_unspecified() || wanted.ip().is_loopback() && is_local)
 }
 
-/// All listeners of a sizegate; none if it does not answer.
-fn ask_for_listeners(first: &str) -> Vec<String> {
+/// All listeners of a sizegate; none if it runs as another user.
+fn ask_for_listeners(first: &str) -> io::Result<Vec<String>> {
     #[derive(Default, serde::Deserialize)]
     struct Answer {
         listen: Vec<String>,
     }
 
-    let json = socket::ask_for(first, LiveQuestion::Listeners).unwrap_or_default();
-    serde_json::from_str::<Answer>(&json)
-        .unwrap_or_default()
-        .listen
+    let json = socket::ask_for(first, LiveQuestion::Listeners)?;
+    let answer = serde_json::from_str::<Answer>(&json).unwrap_or_default();
+    Ok(answer.listen)
 }

@@ -8,9 +8,10 @@
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::Shutdown;
 use std::os::linux::net::SocketAddrExt;
-use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
+use std::os::unix::net::{SocketAddr, UnixListener};
 use std::time::Duration;
 
+use socket2::{Domain, SockAddr, Socket, Type};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{sleep, timeout};
 use tracing::warn;
@@ -83,8 +84,24 @@ pub fn ask(listen: &str) -> io::Result<String> {
 
 /// The answer to a question, as JSON.
 pub(super) fn ask_for(listen: &str, question: LiveQuestion) -> io::Result<String> {
-    let mut stream = UnixStream::connect_addr(&address(listen)?)?;
+    exchange(listen, question).map_err(|error| match error.kind() {
+        // The kernel reports the timeout of a socket as "Resource temporarily unavailable".
+        ErrorKind::WouldBlock => {
+            let seconds = TIMEOUT.as_secs();
+            let why = format!("timed out after {seconds} seconds; it may be overloaded or paused");
+            io::Error::new(ErrorKind::TimedOut, why)
+        }
+        _ => error,
+    })
+}
+
+fn exchange(listen: &str, question: LiveQuestion) -> io::Result<String> {
+    let mut stream = Socket::new(Domain::UNIX, Type::STREAM, None)?;
+    // This also limits `connect`, which waits while the queue of a paused sizegate is full.
+    stream.set_write_timeout(Some(TIMEOUT))?;
     stream.set_read_timeout(Some(TIMEOUT))?;
+    stream.connect(&SockAddr::unix(format!("\0{PREFIX}{listen}"))?)?;
+
     // A sizegate of another user or of version 0.1.1 closes without reading the request. Then the request fails,
     // or a reset follows the answer.
     _ = stream.write_all(match question {

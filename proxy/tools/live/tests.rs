@@ -1,3 +1,5 @@
+use std::io::ErrorKind;
+
 use crate::tools::report::FullReport;
 use crate::tools::report::collect::Suggestion;
 use crate::tools::top::tests::facts;
@@ -62,19 +64,54 @@ async fn only_a_caller_that_shows_the_suggestion_gets_it() {
 fn an_exact_listener_wins_and_then_a_first_listener() {
     let [one, other, silent] = ["127.0.0.1:1883", "127.0.0.1:8883", "127.0.0.1:5672"];
     let listeners_of = |first: &str| match first {
-        "127.0.0.1:5672" => Vec::new(),
-        "127.0.0.1:8883" => vec![first.to_owned(), "127.0.0.2:1883".to_owned()],
-        _ => vec![first.to_owned()],
+        "127.0.0.1:5672" => Err(ErrorKind::TimedOut.into()),
+        "127.0.0.1:8883" => Ok(vec![first.to_owned(), "127.0.0.2:1883".to_owned()]),
+        _ => Ok(vec![first.to_owned()]),
     };
     for (wanted, expected) in [
         ("127.0.0.2:1883", &[other][..]),
         ("127.0.0.1:1883", &[one]),
         ("0.0.0.0:1883", &[one]),
         ("0.0.0.0:5672", &[silent]),
-        ("127.0.0.1:1", &["127.0.0.1:1"]),
     ] {
         let running = [one, other, silent].map(String::from);
         let found = super::ask::candidates(wanted.parse().unwrap(), &running, listeners_of);
-        assert_eq!(found, expected, "{wanted}");
+        assert_eq!(found.unwrap(), expected, "{wanted}");
     }
+
+    // An unknown address may be a further listener of the silent one.
+    let unknown = |running: &str| {
+        let wanted = "127.0.0.1:1".parse().unwrap();
+        super::ask::candidates(wanted, &[running.to_owned()], listeners_of)
+    };
+    assert_eq!(unknown(one).unwrap(), ["127.0.0.1:1"]);
+    let failure = format!("{:?}", unknown(silent).unwrap_err());
+    let expected = "no answer from sizegate on 127.0.0.1:5672: timed out";
+    assert!(failure.contains(expected), "{failure}");
+}
+
+#[test]
+fn a_question_without_an_answer_names_the_timeout_and_the_listener() {
+    use super::ask::Instance;
+    use super::facts::LiveQuestion;
+
+    let listen = format!("silent test of process {}", std::process::id());
+    let listener = super::socket::bind(&listen).unwrap();
+    // One caller fits into the queue and waits for its answer. The others wait to connect.
+    socket2::SockRef::from(&listener).listen(0).unwrap();
+    let instance = &Instance { listen };
+
+    let questions = [
+        LiveQuestion::Report(Suggestion::Included),
+        LiveQuestion::Report(Suggestion::Omitted),
+        LiveQuestion::Snapshot,
+        LiveQuestion::Checks,
+    ];
+    let expected = format!("on {}: timed out after 5 seconds", instance.listen);
+    std::thread::scope(|threads| {
+        for caller in questions.map(|it| threads.spawn(move || instance.json(it))) {
+            let failure = format!("{:?}", caller.join().unwrap().unwrap_err());
+            assert!(failure.contains(&expected), "{failure}");
+        }
+    });
 }
