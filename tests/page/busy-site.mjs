@@ -26,7 +26,7 @@ export function busySite() {
   const clients = USERS.flatMap((usage, network) => times(usage.clients, at => {
     const client = `${usage.user}-0${777 + at}`;
     const part = { ...usage, rate: usage.rate / usage.clients, pace: usage.pace / usage.clients, largest: at ? 900 + at : usage.largest };
-    return { ...group(part, `${usage.user} ${client}`, `10.0.${network}.${at + 1}`), client };
+    return { ...group(part, `${usage.user} ${client}`, `10.0.${network}.${at + 1}`), client, selector: `user:${usage.user},client:${client}` };
   }));
   const [orders, sensor] = ["orders", "sensor"].map(user => clients.filter(row => row.user === user)[0]);
   const oversized = [...times(31, at => refusal(orders, `events/order.${at}`, 180 + at)), refusal(sensor, "roof/dump", 2280)];
@@ -49,6 +49,7 @@ export function busySite() {
     covered_seconds: { hour: 3600, day: 86_400 }, connections: 345, broker_reachable: true,
     dry_run: false, enforcement: "enforced", advertises_limits: true, has_users: true, has_vhosts: true,
     now: { sent: { bytes_per_second: MI, messages_per_second: 251 }, received: { bytes_per_second: 2 * KI, messages_per_second: 3 } },
+    busiest_now: { sent: { messages: { index: 31, percent: 2 }, bytes: { index: 30, percent: 23 } }, received: {} },
     sent: totals(MI, DEFAULT, 46),
     received: totals(0, IDLE.rule, 0),
     timeline: { hour: times(60, at => slot(59 - at, 60)), day: times(72, at => slot(71 - at, 1200)) },
@@ -172,7 +173,7 @@ function slot(slotsAgo, length) {
   const clients = USERS.map(({ user, vhost, rate, pace }) => {
     const isBurst = user === "search" && burst > 0;
     const name = isBurst ? "search reindex" : `${user} ${user}-0777`;
-    return { name, user, vhost, peer: "10.0.8.8", bytes: (isBurst ? burst : rate) * seconds, messages: pace * seconds };
+    return { name, user, client: name.split(" ")[1], vhost, peer: "10.0.8.8", bytes: (isBurst ? burst : rate) * seconds, messages: pace * seconds };
   }).sort((one, other) => other.bytes - one.bytes);
   const sent = clients.reduce((sum, busy) => sum + busy.bytes, 0);
   const none = { messages: 0, bytes: 0 };

@@ -54,6 +54,30 @@ pageTest("names with markup stay text, and the page asks for nothing but its rep
     /^default-src 'none'; script-src 'sha256-[^' ]+'; style-src 'sha256-[^' ]+'; connect-src 'self';/);
 });
 
+pageTest("the busiest client is one click from its own selector", async (visit, page) => {
+  const { url, listen } = await startSizegate(broker);
+  // The first two have the same name in the report.
+  for (const [user, client, size] of /** @type {const} */ ([["a b", "it's  c", 9000], ["a", "b it's  c", 10], ["a", "cam*", 10]])) {
+    await publish(listen, { user, client, topic: "t", sizes: Array(client.startsWith("b") ? 98 : 1).fill(size) });
+  }
+  visit.report = await reportWhen(url, report => report.sent.hour.messages === 100 && report.by_client.length === 3);
+  await visit.open();
+  await visit.has("#state", "% from a › b it's c", "% of the bytes from a b › it's c");
+
+  await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
+  for (const [at, selector] of [String.raw`'user:a,client:b it'\''s  c'`, String.raw`'user:a b,client:it'\''s  c'`].entries()) {
+    await page.locator("#state .name").nth(at).click();
+    await visit.has("dialog", "For this client, add --limit SELECTOR=SIZE, --rate SELECTOR=RATE or --deny SELECTOR");
+    await page.click("dialog >> text='Copy'");
+    await visit.shows("dialog button", "Copied");
+    assert.equal(await page.evaluate(() => navigator.clipboard.readText()), selector);
+    assert.equal(await page.innerText("#selector"), selector);
+    await page.click("#close");
+  }
+  await visit.go("/overview?details=client&name=a+cam*");
+  await visit.has("dialog", "Client a › cam*", "Selector None. Its client id has a wildcard");
+});
+
 pageTest("a dry run never says that a message was refused", async (visit, page) => {
   const { url, listen } = await startSizegate(broker, "--max-message-size=1Ki", "--dry-run");
   await publish(listen, { client: "cam7", topic: "image", sizes: [100, 65_537] });
@@ -77,6 +101,7 @@ pageTest("a dry run never says that a message was refused", async (visit, page) 
 pageTest("the live demo serves the page and top, with the fields of the made-up report", async visit => {
   const { child, match: [, url, listen] } = await start(DEMO, ["--live"], /(http:\S+)\n.*cargo run -- top (\S+)\n/);
   const demo = await reportWhen(url, report => report.oversized.length >= 2 && isInTimeline(report, "uploader")
+    && report.busiest_now.sent.bytes !== undefined
     && ["orders", "sensor", "uploader"].every(name => report.attention.some(item => item.name === name && item.row)));
   await visit.openReal(url);
   await visit.has("main", "refused orders", "Near its limit uploader", "% of 2 MB");
@@ -89,6 +114,9 @@ pageTest("the live demo serves the page and top, with the fields of the made-up 
   await publish(other.listen, { user: "chatty", client: "b", topic: "t", sizes: Array(300).fill(1) });
   const troubled = await reportWhen(other.url, report =>
     [report.by_user, report.by_client].every(rows => rows[0]?.problems) && report.rules.some(rule => rule.throttled.delayed));
+  assert.equal(troubled.attention[0].who, "chatty › b");
+  await visit.openReal(`${other.url}#/problems`);
+  await visit.has("td[data-key=Client]", "chatty › b");
   const real = new Set(fieldsOf([demo, troubled]));
   assert.deepEqual([...new Set(fieldsOf({ ...visit.report, full_tables: [] }))].filter(field => !real.has(field)), []);
 });

@@ -10,10 +10,10 @@ pageTest("a refresh keeps the focus and the scroll position while rows move", as
   for (const size of [LAPTOP, PHONE]) {
     await page.setViewportSize(size);
     const names = await visit.column("Clients", "Client");
-    await page.focus(`text='${names[70]}'`);
+    await page.focus(`td a:has-text("${names[70]}"):visible`);
     const before = await scrolled();
     assert.ok(before > 1000);
-    for (const row of visit.report.by_client) row.sent.hour.bytes = names.indexOf(row.name);
+    for (const row of visit.report.by_client) row.sent.hour.bytes = names.indexOf(`${row.user} › ${row.client}`);
     await visit.refresh();
     assert.deepEqual(await visit.texts(":focus"), [names[70]]);
     assert.deepEqual(await visit.column("Clients", "Client"), names.reverse());
@@ -24,7 +24,7 @@ pageTest("a refresh keeps the focus and the scroll position while rows move", as
 pageTest("a row with the focus stays in a shortened table", async (visit, page) => {
   visit.report.has_users = false;
   await visit.open();
-  await page.focus("#busiest >> text=uploader-0777");
+  await page.focus("#busiest a:has-text('uploader-0777')");
   for (const row of visit.report.by_client.filter(client => client.user === "uploader")) row.sent.bytes_per_second = 0;
   await visit.refresh();
   await visit.has("tr:focus-within", "uploader-0777 0 B/s");

@@ -8,7 +8,8 @@ pageTest("one filter serves all tables", async (visit, page) => {
   await page.keyboard.type("/SHop");
   assert.deepEqual(await visit.column("Busiest users", "User"), ["orders", "search"]);
   await visit.has("#attention", "45 refused", "The filter hides 3 entries");
-  assert.deepEqual(await visit.texts("#slot dd"), ["search 3 MiB/s orders 96 KiB/s", "search reindex 3 MiB/s orders orders-0777 96 KiB/s"]);
+  assert.deepEqual(await visit.texts("#slot dd"),
+    ["search 3 MiB/s orders 96 KiB/s", "search › reindex 3 MiB/s orders › orders-0777 96 KiB/s"]);
   await visit.go("/traffic?filter=shop");
   await visit.has("main", "Total of these rows: 446.5 MiB sent in 72,000 messages");
   await page.fill("#filter", ".*");

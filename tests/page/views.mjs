@@ -6,7 +6,8 @@ import { LAPTOP, pageTest } from "./browser.mjs";
 pageTest("the first screen has the state, what needs attention, and the busiest users", async (visit, page) => {
   await visit.open();
   assert.deepEqual(await visit.texts("#state .card"), [
-    "Limits Enforced 1 MiB by default, and 3 rules", "Clients 345 the broker answers", "Sent now 1 MiB/s 251 msg/s",
+    "Limits Enforced 1 MiB by default, and 3 rules", "Clients 345 the broker answers",
+    "Sent now 1 MiB/s 251 msg/s, 2 % from orders › orders-0777 23 % of the bytes from uploader › uploader-0777",
     "Refused in the last hour 46 of 973,836 messages sent",
   ]);
   assert.deepEqual(await visit.texts("#attention li"), [
@@ -31,8 +32,8 @@ pageTest("the first screen has the state, what needs attention, and the busiest 
 
 pageTest("a chosen slot names its senders, also one that has left", async (visit, page) => {
   await visit.open();
-  await visit.has("#slot", "14:00, 10 min ago: 4 MiB/s sent (the peak", "Users search 3 MiB/s", "Clients search reindex 3 MiB/s");
-  await page.click("#slot >> text=search reindex");
+  await visit.has("#slot", "14:00, 10 min ago: 4 MiB/s sent (the peak 1-minute average;", "Users search 3 MiB/s", "Clients search › reindex 3 MiB/s");
+  await page.click("#slot >> text=search › reindex");
   await visit.has("dialog", "User search Vhost shop From 10.0.8.8", "has no row");
   await page.click("#close");
 
@@ -47,7 +48,7 @@ pageTest("a chosen slot names its senders, also one that has left", async (visit
   await visit.has("#slot", "Users sensor 230 msg/s orders 12 msg/s");
   assert.equal((await visit.column("Busiest users", "User"))[0], "sensor");
   await visit.go("/overview?span=day");
-  await visit.has("#slot", "10:40, 3 h ago", "search reindex");
+  await visit.has("#slot", "10:40, 3 h ago", "peak 20-minute average", "search › reindex");
   await page.selectOption("#way", "received");
   await visit.has("#slot", "0 B/s received", "Clients none");
 });
@@ -61,14 +62,14 @@ pageTest("traffic, refusals and problems have tabs", async (visit, page) => {
   await page.selectOption("#span", "day");
   await visit.has("tr", "camera 50.3 GiB 86,400 610 KiB/s 1 3");
   await page.click(".choices >> text=Clients");
-  await visit.has("main", "This table is full", "sensor sensor-0800");
+  await visit.has("main", "This table is full", "sensor › sensor-0800");
   await page.click(".choices >> text=Addresses");
   await visit.has("tr", "orders/data ≈ 340 MiB ≈ 43,000 1.5 MiB (2 h ago) 150 % of 1 MiB 45 --max-message-size orders shop");
   await page.click(".choices >> text=Largest messages");
-  await visit.has("tr", "sensor sensor-0777 2 MiB 1 MiB 38 min ago roof/dump send iot 10.0.4.1");
+  await visit.has("tr", "sensor › sensor-0777 2 MiB 1 MiB 38 min ago roof/dump send iot 10.0.4.1");
   await page.click("#tabs >> text=Refusals 46");
   await visit.has("main", "orders 45 refused 3 min ago", "14 more messages not listed",
-    "orders orders-0777 3 min ago 1 1.5 MiB 1 MiB events/order.0 --max-message-size refused; same message again? shop 10.0.2.1");
+    "orders › orders-0777 3 min ago 1 1.5 MiB 1 MiB events/order.0 --max-message-size refused; same message again? shop 10.0.2.1");
   await page.click("#tabs >> text=Problems 3");
   await visit.has("tr", "client unresponsive 5 min ago 2 no answer to a probe sensor 10.0.4.1", "--rate 20msg/s; 2 KiB waiting");
 });
@@ -107,7 +108,7 @@ pageTest("the limits have the histogram, its slider and the suggestion", async (
 
 pageTest("a name opens its details, and Escape returns to it", async (visit, page) => {
   await visit.open("/overview?filter=sensor-0777");
-  await page.click("#busiest >> text=sensor sensor-0777");
+  await page.click("#busiest >> text=sensor › sensor-0777");
   await visit.has("dialog", "Client id sensor-0777 Vhost iot From 10.0.4.1", "Limit 1 MiB, by --max-message-size",
     "2 MiB (2,097,152 bytes), 3 min ago", "roof/dump --max-message-size refused",
     "With MQTT 5.0 or AMQP 1.0", "may hold back", "client unresponsive");
@@ -116,7 +117,7 @@ pageTest("a name opens its details, and Escape returns to it", async (visit, pag
   await visit.refresh();
   await page.keyboard.press("Escape");
   await page.locator("dialog").waitFor({ state: "hidden" });
-  assert.deepEqual(await visit.texts(":focus"), ["sensor sensor-0777"]);
+  assert.deepEqual(await visit.texts(":focus"), ["sensor › sensor-0777"]);
   visit.report.by_user[0].sent.day.refused = 2;
   await visit.refresh();
   await visit.go("/overview?details=user&name=camera");
@@ -137,12 +138,12 @@ pageTest("a block, an ended dry run and an incomplete figure are each called by 
   Object.assign(report.by_client[40], { logins: 900, is_lower_bound: { hour: true, day: true } });
   await visit.open();
   await visit.has("#state", "345 the broker blocks publishers: <b>low on disk", "Refused in the last hour 1 of");
-  await visit.has("#slot", "Users search 3 MiB/s", "search reindex ≥ 3 MiB/s", "25 % unattributed");
+  await visit.has("#slot", "Users search 3 MiB/s", "search › reindex ≥ 3 MiB/s", "25 % unattributed");
   assert.deepEqual(await visit.column("Busiest users", "Refused"), ["0", "0", "0", "0", "1"]);
 
   await visit.go("/traffic?by=clients");
   await page.click("th >> text='Logins'");
-  await visit.has("tbody tr:first-child", "sensor sensor-0783 ≥ 840 KiB", "amqp091 1 900");
+  await visit.has("tbody tr:first-child", "sensor › sensor-0783 ≥ 840 KiB", "amqp091 1 900");
 });
 
 pageTest("a period that the start has cut names the start, and slots have sizegate's times", async (visit, page) => {
@@ -201,12 +202,11 @@ pageTest("an incident shows its clients, marks what is outdated, and skips the e
   attention[2].who = "gw-hall";
   Object.assign(oversized[attention[0].refusals?.[0] ?? 0], { rule: "--limit user:orders=2Mi", outdated: "rule changed" });
   await visit.open();
-  await visit.has("#attention", "up to 1.5 MiB; the latest exceeded user:orders=2Mi", "38 min ago ended; 2 MiB", "TLS failed gw-hall");
-  assert.deepEqual(await visit.texts("#attention .summary.quiet"), ["1 refused"]);
-  assert.doesNotMatch(await page.innerText("#attention"), /Read-ahead|hides/);
+  await visit.has("#attention", "up to 1.5 MiB; the latest exceeded user:orders=2Mi", "1 earlier; see Refusals.", "TLS failed gw-hall");
+  assert.doesNotMatch(await page.innerText("#attention"), /Read-ahead|hides|sensor|Nothing/);
 
   await visit.go("/problems");
-  assert.deepEqual((await visit.column("Problems", "Client")).slice(3), ["sensor <b>gw-hall", "sensor twin", "6 addresses, 12 ids", ""]);
+  assert.deepEqual((await visit.column("Problems", "Client")).slice(3), ["sensor › <b>gw-hall", "sensor › twin", "6 addresses, 12 ids", ""]);
   await visit.has("main", "rule deleted; --deny user:sensor", "--rate 1msg/s; this client is in debt");
   await visit.go("/refusals");
   await visit.has("main", "--limit user:orders=2Mi (rule changed)");
@@ -233,4 +233,27 @@ pageTest("the first screen counts refused deliveries too", async visit => {
   visit.report.denied.received.hour.messages = 5;
   await visit.open();
   await visit.has("#state", "Refused in the last hour 51 46 of 973,836 sent, 5 of 973,790 received");
+});
+
+pageTest("the title and the header name the listener", async (visit, page) => {
+  await visit.open("/traffic");
+  assert.equal(await page.title(), "10.0.9.1:5672 – Traffic – sizegate");
+  await visit.has("h1", "sizegate 10.0.9.1:5672");
+});
+
+pageTest("the overview only counts what has ended, and its tabs still list that", async (visit, page) => {
+  visit.report.attention = visit.report.attention.slice(0, 3).map(item => ({ ...item, recency: "ended", outdated: "ended" }));
+  await visit.open();
+  assert.deepEqual(await visit.texts("#attention"), ["Nothing needs attention now. 3 earlier; see Problems and Refusals."]);
+  await page.click("#attention >> text=Refusals");
+  await visit.has("main", "orders 45 refused");
+});
+
+pageTest("the current rate names a client only if the report does and the filter finds it", async visit => {
+  const rate = async () => (await visit.texts("#state .card"))[2];
+  await visit.open();
+  await visit.go("/overview", "uploader › uploader-0777");
+  assert.equal(await rate(), "Sent now 1 MiB/s 251 msg/s 23 % of the bytes from uploader › uploader-0777");
+  await visit.go("/overview?way=received");
+  assert.equal(await rate(), "Received now 2 KiB/s 3 msg/s");
 });

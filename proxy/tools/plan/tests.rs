@@ -303,7 +303,7 @@ async fn only_a_client_within_the_period_casts_doubt_on_a_denial() {
         has_doubt
     };
 
-    // The IP addresses of a client are incomplete after too many of them, and after a restart.
+    // A row lacks IP addresses if its client has had more than eight, or if it comes from the state.
     let mut site = TestSite::new("");
     site.send("fleet", "retired", "t", 100_000);
     send_from(&mut site, "retired", 1..=9);

@@ -73,7 +73,7 @@ pub(crate) fn full_report(
     let oversized = Vec::from_iter(observed.oversized.iter().map(oversized));
     let [sent, received] =
         Direction::ALL.map(|direction| now.direction(direction, *observed.all.of(direction)));
-    let rows = Rows(&now);
+    let rows = Rows::new(&now, settings.mqtt.vhost);
     let (clients, by_client) = rows.clients();
     let suggested = match suggestion {
         Suggestion::Included => suggest(&observed, policy),
@@ -86,6 +86,7 @@ pub(crate) fn full_report(
         has_vhosts: false,
         enforcement: Enforcement::default(),
         attention: Vec::new(),
+        busiest_now: ByDirection::default(),
         full_tables: Vec::new(),
         no_match_notes: Vec::new(),
         blocked_reason: None,

@@ -8,8 +8,10 @@ use gate::Direction;
 use serde::{Deserialize, Serialize};
 
 use super::attention::Attention;
+use super::busiest::BusiestNow;
 use super::marks::{Closeness, Enforcement};
 use super::search::{FoundBy, Search};
+use super::selector::RowSelector;
 use super::timeline::{SlotReport, TrafficRate};
 use crate::services::traffic::{
     ByDirection, Latest, Load, Outdated, ProblemReport, RuleSizes, Tally,
@@ -230,6 +232,8 @@ pub(crate) struct FullReport {
     /// The rates of all clients together.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) now: Option<ByDirection<TrafficRate>>,
+    #[serde(skip_deserializing)]
+    pub(crate) busiest_now: ByDirection<BusiestNow>,
     /// When sizegate started, in seconds since 1970. None for snapshots, and up to 0.1.10.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) started_at: Option<u64>,
@@ -333,6 +337,9 @@ pub(crate) struct GroupReport {
     pub(crate) client: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) group: Option<String>,
+    /// None up to 0.1.12, for the row of all clients without a user, and for a user's part in one vhost.
+    #[serde(flatten)]
+    pub(crate) selector: Option<RowSelector>,
     /// As in the log. Several are joined with commas.
     #[serde(default)]
     pub(crate) protocol: String,

@@ -6,6 +6,7 @@ use gate::internal::RuleName;
 use serde::{Deserialize, Serialize};
 
 use super::attention::attention;
+use super::busiest::BusiestNow;
 use super::links::link_rows;
 use super::recency::mark_outdated;
 use super::search::index_rows;
@@ -13,7 +14,7 @@ use super::{FullReport, GroupDirection, GroupReport, Mark, RuleReport, SPAN_SECO
 use crate::services::names::MARK;
 use crate::services::telemetry::Restraint;
 use crate::services::traffic::{
-    Latest, MARKED, MAX_USERS, MOST_CLIENTS, MOST_MESSAGES, ProblemKind, ProblemReport,
+    ByDirection, Latest, MARKED, MAX_USERS, MOST_CLIENTS, MOST_MESSAGES, ProblemKind, ProblemReport,
 };
 use crate::tools::shared::text::{denied_clients, is_near};
 
@@ -72,6 +73,7 @@ pub(crate) fn with_marks(mut full: FullReport) -> FullReport {
     link_rows(&mut full);
     full.enforcement = enforcement(&full);
     full.attention = attention(&full);
+    full.busiest_now = ByDirection::new(|direction| BusiestNow::of(&full, direction));
     full.full_tables = full_tables(&full);
     full.no_match_notes = no_match_notes(&full);
     full.blocked_reason = blocked_reason(&full);

@@ -7,12 +7,15 @@
 //! | `collect`, `rows`, `address_rows` | make the report from these, with the suggestion |
 //! | `marks` | adds the conclusions that both the terminal and the page show |
 //! | `links`, `attention` | find the refusals and problems of each row, and what needs attention |
+//! | `busiest` | finds the clients that cause most of the current load |
+//! | `selector` | writes the selector of a client or a user, for the operator to copy |
 //! | `recency` | tells the problems and refusals that are happening from those that have ended |
 //! | `search` | decides by which names a filter finds each row |
 //! | `timeline` | makes the rates and the slots of the report |
 
 mod address_rows;
 pub(super) mod attention;
+pub(super) mod busiest;
 pub(super) mod collect;
 mod json;
 pub(super) mod links;
@@ -21,6 +24,7 @@ pub(super) mod observed;
 pub(super) mod recency;
 mod rows;
 pub(super) mod search;
+pub(super) mod selector;
 pub(super) mod timeline;
 
 pub use json::*;

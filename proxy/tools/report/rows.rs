@@ -8,10 +8,12 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use gate::internal::{PROTOCOL_SYNTAXES, is_unadvertised};
 use gate::policy::{AddressSyntax, Limit};
+use gate::protocols::mqtt::VhostSource;
 use gate::{Direction, VerdictKind};
 
 use super::collect::{Reporter, count, name};
 use super::marks::{NO_USER, are_several};
+use super::selector::SelectorWriter;
 use super::timeline::TrafficRate;
 use super::{ClientDirection, ClientName, ClientReport, Count, GroupDirection, GroupReport};
 use crate::services::traffic::{
@@ -20,7 +22,10 @@ use crate::services::traffic::{
 };
 use crate::settings::cli::counted;
 
-pub(super) struct Rows<'a>(pub(super) &'a Reporter<'a>);
+pub(super) struct Rows<'a> {
+    reporter: &'a Reporter<'a>,
+    selectors: SelectorWriter<'a>,
+}
 
 /// The figures of a client, a user, or a user in one vhost.
 #[derive(Default)]
@@ -31,15 +36,31 @@ struct Usage {
     recent: Recent,
 }
 
-impl Rows<'_> {
+impl<'a> Rows<'a> {
+    pub(super) fn new(reporter: &'a Reporter<'a>, mqtt_vhost: VhostSource) -> Self {
+        let observed = reporter.observed;
+        let of_clients = observed.clients.iter().map(|row| &row.peaks);
+        let peaks = of_clients.chain(observed.users.iter().map(|user| &user.peaks));
+        let senders = peaks.filter_map(|peaks| Some(&*peaks.sightings().next()?.note));
+        let returning = observed
+            .live
+            .iter()
+            .flat_map(|live| live.returning_clients.iter().chain(&live.returning_users));
+        let notes = senders.chain(returning.map(|it| &*it.note));
+        Self {
+            reporter,
+            selectors: SelectorWriter::new(notes, mqtt_vhost),
+        }
+    }
+
     /// The clients with a noted message in both forms. The second also has those that only log in.
     pub(super) fn clients(&self) -> (Vec<ClientReport>, Vec<GroupReport>) {
-        let observed = self.0.observed;
+        let observed = self.reporter.observed;
         let listed = observed.clients.iter().filter_map(|row| {
             let usage = Usage::of_client(row);
             let way = |direction| {
                 Some(with_limit(
-                    &self.0.general(&row.peaks, direction)?.0,
+                    &self.reporter.general(&row.peaks, direction)?.0,
                     *usage.counts.of(direction),
                 ))
             };
@@ -68,7 +89,7 @@ impl Rows<'_> {
     }
 
     pub(super) fn users(&self) -> Vec<GroupReport> {
-        let observed = self.0.observed;
+        let observed = self.reporter.observed;
         let mut by_user = HashMap::<_, Vec<_>>::new();
         for row in &observed.clients {
             let name = row.sums.client.user.as_deref().unwrap_or_default();
@@ -95,8 +116,10 @@ impl Rows<'_> {
     }
 
     fn client(&self, names: ClientName, usage: &Usage) -> Option<GroupReport> {
-        let limits = usage.peaks.sightings().next()?.note.limits(self.0.policy);
+        let note = &usage.peaks.sightings().next()?.note;
+        let limits = note.limits(self.reporter.policy);
         Some(GroupReport {
+            selector: Some(self.selectors.of_client(note)),
             from: names.peer.to_string(),
             is_anonymous: names.user.is_none(),
             user: names.user,
@@ -108,7 +131,7 @@ impl Rows<'_> {
 
     fn user(&self, name: &str, usage: &Usage, clients: &[&ClientRow]) -> Option<GroupReport> {
         let listed = Usage::of_clients(clients);
-        let is_full = self.0.observed.clients.len() >= MOST_CLIENTS;
+        let is_full = self.reporter.observed.clients.len() >= MOST_CLIENTS;
         let lacks = |span: fn(Latest<Count>) -> Count| {
             let messages = |usage: &Usage| {
                 span(usage.counts.sent).messages + span(usage.counts.received).messages
@@ -129,6 +152,9 @@ impl Rows<'_> {
 
         let mut row = GroupReport {
             from: from(clients),
+            selector: self
+                .selectors
+                .of_user(&usage.peaks.sightings().next()?.note),
             ..self.group(name, usage, clients)?
         };
 
@@ -154,9 +180,9 @@ impl Rows<'_> {
             let mut report = self.group(name, &part, &own)?;
             report.from = from(&own);
             report.sent.over_other_limits =
-                Some(self.0.over_other_limits(&own, Direction::ToBroker));
+                Some(self.reporter.over_other_limits(&own, Direction::ToBroker));
             report.received.over_other_limits =
-                Some(self.0.over_other_limits(&own, Direction::ToClient));
+                Some(self.reporter.over_other_limits(&own, Direction::ToClient));
             row.by_vhost.push(report);
         }
         Some(row)
@@ -186,12 +212,13 @@ impl Rows<'_> {
             user: None,
             client: None,
             group: None,
+            selector: None,
             protocol: Vec::from_iter(protocols.map(|(name, _)| *name)).join(","),
             connections: logins.map(|figures| figures.connections),
             logins: logins.map(|figures| figures.logins),
             logins_is_lower_bound: logins.is_some_and(|figures| figures.is_partial),
             is_lower_bound: usage.recent.is_partial,
-            may_withhold: self.0.advertises_limits && is_told && sent.traffic.limit > 0,
+            may_withhold: self.reporter.advertises_limits && is_told && sent.traffic.limit > 0,
             by_vhost: Vec::new(),
             found_by: Vec::new(),
             refusals: Vec::new(),
@@ -204,11 +231,11 @@ impl Rows<'_> {
     fn way(&self, usage: &Usage, direction: Direction) -> Option<GroupDirection> {
         let peak = usage.peaks.of(direction);
         let limit = match peak {
-            Some(peak) => self.0.peak_limit(peak),
-            None => self.0.general(&usage.peaks, direction)?.0,
+            Some(peak) => self.reporter.peak_limit(peak),
+            None => self.reporter.general(&usage.peaks, direction)?.0,
         };
         let largest = peak.map(|peak| &peak.largest);
-        let timeline = self.0.observed.timeline.as_ref();
+        let timeline = self.reporter.observed.timeline.as_ref();
 
         Some(GroupDirection {
             largest: largest.map_or(0, |seen| seen.note.size),
@@ -231,17 +258,17 @@ impl Rows<'_> {
 
     /// Whether a limit is advertised to the client of these messages. AMQP 0-9-1 and MQTT 3 cannot do that.
     fn is_told(&self, peaks: &Peaks, logins: Option<LoginFigures>) -> bool {
-        let is_snapshot = self.0.observed.live.is_none();
+        let is_snapshot = self.reporter.observed.live.is_none();
         logins.map_or(is_snapshot, |figures| figures.can_be_told)
             && peaks.sightings().any(|Sighting { note, .. }| {
                 note.syntax != AddressSyntax::Name
-                    && !is_unadvertised(self.0.policy, &note.identity(), note.syntax)
+                    && !is_unadvertised(self.reporter.policy, &note.identity(), note.syntax)
             })
     }
 
     /// The figures of a user or a client that has no row in the tables of traffic.
     fn without_messages(&self, returning: &Returning) -> Usage {
-        let observed = self.0.observed;
+        let observed = self.reporter.observed;
         let mut usage = Usage {
             busiest: Some(Busiest::default()),
             ..Usage::default()

@@ -419,6 +419,7 @@ fn of_problem(problem: &ProblemReport) -> Terms {
     terms("user", name)
         .chain(terms("client", name))
         .chain(terms("client", &problem.client_id))
+        .chain(terms("client", &problem.sole_id))
         .chain(terms("client", &problem.claimed_client))
         .chain(terms("client", &problem.earlier_clients))
         .chain(terms("vhost", &problem.vhost))

@@ -137,12 +137,10 @@ impl Line {
             0 => "0".to_owned(),
             size => size_text(size),
         };
-        let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:,=@".contains(c);
         match self.value.rsplit_once('=') {
-            Some((selectors, _)) if self.flag == LIMIT => match selectors.chars().all(is_plain) {
-                true => format!("{LIMIT} {selectors}={size}"),
-                false => format!("{LIMIT} '{}={size}'", selectors.replace('\'', r"'\''")),
-            },
+            Some((selectors, _)) if self.flag == LIMIT => {
+                format!("{LIMIT} {}", shell_word(&format!("{selectors}={size}")))
+            }
             _ => format!("{DEFAULT} {size}"),
         }
     }
@@ -204,6 +202,15 @@ impl fmt::Display for Draft {
 /// Selectors as people write them, the lowest rank first: `user:a,address:b`.
 pub(crate) fn selectors_text(selectors: &[Selector]) -> String {
     Vec::from_iter(selectors.iter().rev().map(ToString::to_string)).join(",")
+}
+
+/// A text as one word of a limits file or of a shell.
+pub(crate) fn shell_word(text: &str) -> String {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:,=@".contains(c);
+    match text.chars().all(is_plain) {
+        true => text.to_owned(),
+        false => format!("'{}'", text.replace('\'', r"'\''")),
+    }
 }
 
 /// A limit as it would be typed, without rounding.

@@ -234,6 +234,8 @@ fn scaled(number: u64, step: u128, units: &[&str]) -> String {
     }
 }
 
+/// Between a user and a client id on a screen. Scripts expect a space, so `--once` and the JSON keep that.
+pub(crate) const AFTER_USER: &str = " › ";
 /// Between two columns.
 const GAP: &str = "  ";
 

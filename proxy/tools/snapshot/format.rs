@@ -262,6 +262,9 @@ pub(super) struct Problem {
     pub(super) client: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) client_id: Option<String>,
+    /// None up to 0.1.12.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) sole_id: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) vhost: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

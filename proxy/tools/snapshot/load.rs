@@ -285,6 +285,7 @@ impl Loader<'_> {
             kind: text(&problem.kind),
             client: problem.client.as_deref().map(text),
             client_id: problem.client_id.as_deref().map(text),
+            sole_id: problem.sole_id.as_deref().map(text),
             vhost: problem.vhost.as_deref().map(text),
             claimed_name: problem.claimed_name.as_deref().map(text),
             claimed_client: problem.claimed_client.as_deref().map(text),

@@ -256,6 +256,7 @@ fn problem(problem: &ProblemReport) -> format::Problem {
         kind: problem.kind.clone(),
         client: problem.client.clone(),
         client_id: problem.client_id.clone(),
+        sole_id: problem.sole_id.clone(),
         vhost: problem.vhost.clone(),
         claimed_name: problem.claimed_name.clone(),
         claimed_client: problem.claimed_client.clone(),

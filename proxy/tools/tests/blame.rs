@@ -88,7 +88,7 @@ async fn sorting_finds_a_reconnect_loop_without_messages_beside_a_full_table() {
     }
 
     let mut desk = Desk::new(site.report());
-    desk.expect("5i", &["LOGINS▾", "> app loop"]);
+    desk.expect("5i", &["LOGINS▾", "> app › loop"]);
     desk.expect("\n", &["mqtt, 0 connections, 40 logins since 00:00 UTC"]);
     prints(
         &site,

@@ -4,10 +4,12 @@ mod blame;
 mod busy_addresses;
 mod cases;
 mod crowded_sites;
+mod first_screen;
 mod loops;
 mod mixed_sites;
 mod random_sites;
 mod restarts;
+mod selectors;
 pub(crate) mod site;
 mod times;
 

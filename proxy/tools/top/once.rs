@@ -21,6 +21,7 @@ pub(crate) fn everything(full: &FullReport, filter: &str) -> Vec<String> {
         filter: Filter::new(full, filter),
         taken: SystemTime::now(),
         limit: size_text,
+        is_printed: true,
     };
 
     let troubles = match (problems::oversized(scope), problems::problems(scope)) {

@@ -7,6 +7,7 @@
 pub(super) mod kind;
 pub(super) mod loops;
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
@@ -84,6 +85,9 @@ pub(crate) struct ProblemReport {
     /// The client id, if the problem concerns only one client of that user.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) client_id: Option<String>,
+    /// The client id, for as long as a rate or a connection limit has had this effect on only one client of that user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) sole_id: Option<String>,
     /// The vhost of that client.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) vhost: Option<String>,
@@ -174,7 +178,15 @@ impl ProblemReport {
 
     /// A problem that a rule causes. Its text is that rule.
     pub(crate) fn of_rule(kind: &ProblemKind, fields: &ConnectionFields<'_>, rule: &str) -> Self {
+        let [_, user, _, id, _] = names(fields);
+        let is_second_name = |id: &Cow<'_, str>| {
+            !id.is_empty()
+                && user
+                    .as_ref()
+                    .is_some_and(|user| !user.is_empty() && user != id)
+        };
         Self {
+            sole_id: id.filter(is_second_name).map(String::from),
             claimed_name: claimed_name(fields),
             rule: Some(without_signatures(rule)),
             ..Self::of_client(kind, fields, rule)
@@ -376,6 +388,9 @@ impl ProblemList {
             Some(at) => {
                 let earlier = list.remove(at);
                 report.count += earlier.report.count;
+                if report.sole_id != earlier.report.sole_id {
+                    report.sole_id = None;
+                }
                 let ids = earlier.report.claimed_client.into_iter();
                 let ids = ids.chain(earlier.report.earlier_clients);
                 let others = ids.filter(|id| Some(id) != report.claimed_client.as_ref());

@@ -12,7 +12,7 @@ use crate::settings::cli::counted;
 use crate::tools::report::FullReport;
 use crate::tools::report::links::linked;
 use crate::tools::report::recency::Recency;
-use crate::tools::shared::text::{denied_clients, with_backlog, with_hint};
+use crate::tools::shared::text::{AFTER_USER, denied_clients, with_backlog, with_hint};
 
 /// What the problems of one finding have in common.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -160,6 +160,19 @@ fn describe_rule(finding: &mut Attention, rule: &str, problems: &[&ProblemReport
     let further = Vec::from_iter(kinds);
     if !further.is_empty() {
         finding.detail += &format!("; also {}", further.join(", "));
+    }
+
+    // A rule may restrain only one device of a fleet that shares its user.
+    let mut clients = problems.iter().map(|it| {
+        let id = it.sole_id.as_ref().or(it.claimed_client.as_ref());
+        let user = it.client.as_ref().or(it.claimed_name.as_ref());
+        user.zip(id).filter(|_| it.earlier_clients.is_empty())
+    });
+    if let Some(Some((user, id))) = clients.next()
+        && *user == finding.name
+        && clients.all(|other| other == Some((user, id)))
+    {
+        finding.who = Some(format!("{user}{AFTER_USER}{id}"));
     }
 
     if let Some(selectors) = rule.strip_prefix("--deny ") {

@@ -322,7 +322,7 @@ async fn what_is_happening_comes_before_what_is_recent_and_what_has_ended() {
     );
     let mut desk = Desk::new(site.report());
     desk.expect("", &["meter7 client delayed", "!solved 1 refused"]);
-    desk.expect("/solved\n", &["solved 1 refused 2m ended; 2Ki"]);
+    desk.expect("/solved\n2", &["solved 1 refused 2m ended; 2Ki"]);
 
     // A snapshot lacks the backlog, so it cannot tell what has ended.
     let [_, stored] = both_reports(&site);
@@ -574,5 +574,42 @@ fn a_delay_under_a_tightened_default_rate_has_not_ended() {
         site.node.reload(limits);
         let entry = &site.report().attention[0];
         assert_eq!(json!((entry.recency, entry.outdated)), json!(expected));
+    }
+}
+
+#[test]
+fn a_rate_that_delays_one_client_of_a_fleet_names_that_client() {
+    const RULE: &str = "--rate client:meter*=1msg/s";
+    let mut site = TestSite::new(RULE);
+    for id in ["meter7", "meter8"] {
+        site.send("sensor", id, "t", 100);
+    }
+    let _backlog = restrain(
+        &site,
+        Restraint::Delayed,
+        RULE,
+        device("sensor", "meter7", 1),
+    );
+    restrain(
+        &site,
+        Restraint::Delayed,
+        RULE,
+        device("sensor", "meter7", 1),
+    );
+    for report in both_reports(&site) {
+        assert_eq!(report.attention[0].name, "sensor");
+        let printed = everything(&report, "").join("\n");
+        expect(&printed, &["client delayed sensor 10.0.0.1"]);
+
+        let mut desk = Desk::new(report);
+        desk.size = (160, 50);
+        desk.expect("", &["sensor › meter7 client delayed"]);
+        desk.expect("2", &["sensor › meter7 10.0.0.1 client delayed"]);
+        desk.expect("5/meter8\n\n", &["PROBLEMS: none"]);
+    }
+
+    for id in ["meter8", "meter7"] {
+        restrain(&site, Restraint::Delayed, RULE, device("sensor", id, 1));
+        Desk::new(site.report()).expect("", &["> sensor client delayed"]);
     }
 }

@@ -6,7 +6,7 @@
 import { note, quiet, tag } from "./dom.js";
 import { isFiltered } from "./filter.js";
 import { cellOf } from "./table.js";
-import { nameLink, view } from "./view.js";
+import { clientLink, nameLink, partyLink, view } from "./view.js";
 import { ago, byteRate, bytes, capitalized, count, counted, limitText, listed, messageRate, period, sizeBeside } from "./words.js";
 
 /** @type {Column<{age_seconds?: number}>} */
@@ -104,18 +104,18 @@ export const estimate = (figure, text) => figure === undefined ? "–"
 const severalMark = row => "several_clients" in row && quiet(" (several clients)");
 
 /** @param {Group} row */
-export const groupKey = row => [row.name, row.vhosts[0]];
+export const groupKey = row => [row.name, row.vhosts[0], row.user, row.client];
 
 /** @type {(report: Report) => Column<Group | Message>} */
 export const clientColumn = report => ({
   heading: "Client",
-  meaning: "The user name and the client id. A client without either is named by its IP address.",
+  meaning: "The user name, and after › the client id. A client without either is named by its IP address.",
   value: row => row.name,
   cell: row => {
     const mark = report.has_users && !row.user && quiet("(no user) ");
-    if ("vhosts" in row) return [mark, nameLink("client", row.name, row.vhosts[0])];
+    if ("vhosts" in row) return [mark, clientLink(row)];
     // The entry for several clients of a user has no client id.
-    return row.user && !row.client ? [nameLink("user", row.user), severalMark(row)] : [mark, nameLink("client", row.name, row.vhost)];
+    return row.user && !row.client ? [nameLink("user", row.user), severalMark(row)] : [mark, clientLink(row)];
   },
   layout: "prose",
 });
@@ -220,8 +220,7 @@ export const subjectOf = (report, item) => [subjectLink(report, item), severalMa
 function subjectLink(report, { row, name, who }) {
   if (!row) return who ?? name;
   if (row.table === "rules") return nameLink("rule", report.rules[row.index].rule);
-  const group = report[row.table][row.index];
-  return row.table === "by_user" ? nameLink("user", group.name) : nameLink("client", group.name, group.vhosts[0]);
+  return partyLink(row.table === "by_user" ? "user" : "client", report[row.table][row.index]);
 }
 
 /**

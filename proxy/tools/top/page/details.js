@@ -1,14 +1,14 @@
 // All about one user, client, address or rule, in a dialog.
 
 /** @import { Content } from "./dom.js" */
-/** @import { Group, Oversized, Peak, Report, Span, Way } from "./report.js" */
+/** @import { ClientNames, Group, Oversized, Peak, Report, Span, Way } from "./report.js" */
 import { SHARE, atLeast, estimate, groupColumns, groupKey } from "./columns.js";
-import { byId, joined, note, quiet, render, tag } from "./dom.js";
+import { byId, copyText, joined, note, quiet, render, tag } from "./dom.js";
 import { rowsAt } from "./filter.js";
 import { RULE_FACTS } from "./limits.js";
 import { problemTable, refusalTable } from "./refusals.js";
 import { cellOf, table } from "./table.js";
-import { nameLink, view } from "./view.js";
+import { clientName, nameLink, view } from "./view.js";
 import { ago, byteRate, bytes, capitalized, count, counted, isCut, limitText, messageRate, period, sizeBeside } from "./words.js";
 
 const MAX_DETAIL_ROWS = 5;
@@ -22,7 +22,7 @@ export function drawDetails(report) {
     return;
   }
   const describe = { user: userDetails, client: clientDetails, address: addressDetails, rule: ruleDetails }[view.details];
-  render("subject", quiet(capitalized(view.details)), " ", view.name);
+  render("subject", quiet(capitalized(view.details)), " ", view.details === "client" ? clientName(findClient(report) ?? view) : view.name);
   render("facts", describe(report));
   if (!dialog.open) dialog.showModal();
 }
@@ -32,26 +32,34 @@ function userDetails(report) {
   const user = report.by_user.find(row => row.name === view.name);
   if (!user) return withoutRow(report, row => row.user === view.name);
   return [
-    factList({ "Vhosts": user.vhosts.join(", "), "From": user.from, ...loginFacts(report, user) }),
+    factList({ "Vhosts": user.vhosts.join(", "), "From": user.from, ...loginFacts(report, user), "Selector": selectorFact(user) }),
     groupDetails(report, user),
     memberPart(report, "client", report.by_client.filter(row => row.user === user.user), view.way),
   ];
 }
 
+/**
+ * A link from a version up to 0.1.12 has neither the user nor the id.
+ * @param {ClientNames} row
+ */
+const isChosenClient = row => row.name === view.name && (row.vhost ?? row.vhosts?.[0] ?? "") === view.vhost
+  && (!(view.user || view.id) || ((row.user ?? "") === view.user && (row.client ?? "") === view.id));
+
+/** @param {Report} report */
+const findClient = report => report.by_client.find(isChosenClient);
+
 /** @param {Report} report */
 function clientDetails(report) {
-  /** @param {{name: string, vhost?: string | null}} row */
-  const isThis = row => row.name === view.name && (row.vhost ?? "") === view.vhost;
-  const client = report.by_client.find(row => isThis({ name: row.name, vhost: row.vhosts[0] }));
+  const client = findClient(report);
   const slots = [...report.timeline.hour, ...report.timeline.day];
-  const trace = [...report.oversized, ...slots.flatMap(slot => [...slot.senders.clients, ...slot.receivers.clients])].find(isThis);
+  const trace = [...report.oversized, ...slots.flatMap(slot => [...slot.senders.clients, ...slot.receivers.clients])].find(isChosenClient);
   const user = (client ?? trace)?.user;
   return [
     factList({
       "User": user && nameLink("user", user), "Client id": client?.client, "Vhost": view.vhost, "From": client?.from ?? trace?.peer,
-      ...client && loginFacts(report, client),
+      ...client && { ...loginFacts(report, client), "Selector": selectorFact(client) },
     }),
-    client ? groupDetails(report, client) : withoutRow(report, isThis),
+    client ? groupDetails(report, client) : withoutRow(report, isChosenClient),
   ];
 }
 
@@ -140,6 +148,19 @@ const loginFacts = (report, group) => ({
   "Connections": group.connections !== undefined && `${count(group.connections)} open`,
   "Logins": group.logins !== undefined && [atLeast(group.logins_is_lower_bound), `${count(group.logins)} ${period(report, "hour")}`],
 });
+
+/** @type {(group: Group) => Content} */
+function selectorFact({ selector, no_selector: why, client }) {
+  if (!selector) return why && `None. ${why}`;
+  /** @param {MouseEvent & {currentTarget: HTMLElement}} event */
+  const onclick = event => copyText(byId("selector"), event.currentTarget);
+  const [limit, rate, deny] = ["--limit SELECTOR=SIZE", "--rate SELECTOR=RATE", "--deny SELECTOR"].map(flag => tag("code", {}, flag));
+  return [
+    tag("code", { id: "selector" }, selector),
+    tag("button", { type: "button", onclick }, "Copy"),
+    note(`For ${client ? "this client" : "all clients of this user"}, add `, limit, ", ", rate, " or ", deny, " to the limits file."),
+  ];
+}
 
 /** @param {Peak} peak */
 const peakFacts = peak => ({

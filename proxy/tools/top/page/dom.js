@@ -28,7 +28,7 @@ export const card = (...content) => tag("section", { class: "card" }, content);
 /** @type {(heading: string, ...more: Content[]) => Tag} */
 export const titled = (heading, ...more) => tag("div", { class: "title" }, tag("h2", {}, heading), more);
 
-/** @type {(items: Content[], separator?: string) => Content} */
+/** @type {(items: Content[], separator?: Content) => Content} */
 export const joined = (items, separator = ", ") => items.map((item, at) => [at > 0 && separator, item]);
 
 /** @param {string} id */
@@ -39,6 +39,23 @@ export const control = id => /** @type {HTMLInputElement} */ (byId(id));
 
 /** @type {(id: string, ...content: Content[]) => void} */
 export const render = (id, ...content) => patchChildren(byId(id), flattened(content));
+
+/**
+ * Copies the text of an element, and says on the button whether that has worked.
+ * @type {(source: HTMLElement, button: HTMLElement) => Promise<void>}
+ */
+export async function copyText(source, button) {
+  const label = /** @type {Text} */ (button.firstChild);
+  try {
+    await navigator.clipboard.writeText(source.textContent);
+    label.nodeValue = "Copied";
+  } catch {
+    // Without TLS, only localhost has navigator.clipboard.
+    getSelection()?.selectAllChildren(source);
+    label.nodeValue = document.execCommand("copy") ? "Copied" : "Press Ctrl+C";
+  }
+  setTimeout(() => label.replaceData(0, label.length, "Copy"), 2000);
+}
 
 export function selectedRange() {
   const selection = getSelection();

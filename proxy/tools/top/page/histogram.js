@@ -5,7 +5,7 @@
 import { control, render, tag } from "./dom.js";
 import { isFiltered } from "./filter.js";
 import { redraw, view } from "./view.js";
-import { ago, bytes, count, counted, limitText, shortBytes, shortCount } from "./words.js";
+import { ago, bytes, clientText, count, counted, limitText, shortBytes, shortCount } from "./words.js";
 
 /** Until the reader moves the slider, it follows the limit in force. */
 let hasSlid = false;
@@ -68,7 +68,9 @@ function effectOf(report, other, senders, exactFrom) {
   const isBound = other.limit < exactFrom;
   const isPartial = exactFrom > 0 && limit > 0 && reload !== null && reload <= report.covered_seconds[span];
   const bound = isBound ? "at most " : isPartial ? "at least " : "";
-  const most = senders.map(client => `${client.name} (${count(client.messages)})`).join(", ");
+  // The name is that of a user, or of its only client with such messages.
+  const rows = [...report.by_user, ...report.by_client];
+  const most = senders.map(({ name, messages }) => `${clientText(rows.find(row => row.name === name) ?? { name })} (${count(messages)})`).join(", ");
   return [
     `A default limit of ${bytes(other.limit)} would refuse ${bound}${count(other[span].messages)} of these messages`,
     isFiltered() && " of all clients",

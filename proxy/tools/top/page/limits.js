@@ -4,7 +4,7 @@
 /** @import { Report, Rule, Volume } from "./report.js" */
 /** @import { Column } from "./table.js" */
 import { LARGEST, LIMIT, RULE } from "./columns.js";
-import { byId, quiet, render, tag, titled } from "./dom.js";
+import { quiet, render, tag, titled } from "./dom.js";
 import { currentTime, fetchReport } from "./feed.js";
 import { nothing } from "./filter.js";
 import { drawHistogram } from "./histogram.js";
@@ -73,19 +73,6 @@ export async function updateSuggestion() {
   const { report, failure } = await fetchReport("live.json");
   if (report) render("suggestion", report.suggestion);
   render("suggested", failure ? tag("span", { class: "alarm" }, failure) : `from ${timeOfDay(currentTime())}`);
-}
-
-export async function copySuggestion() {
-  const button = byId("copy");
-  try {
-    await navigator.clipboard.writeText(byId("suggestion").textContent);
-    button.textContent = "Copied";
-  } catch {
-    // Without TLS, only localhost has navigator.clipboard.
-    getSelection()?.selectAllChildren(byId("suggestion"));
-    button.textContent = document.execCommand("copy") ? "Copied" : "Press Ctrl+C";
-  }
-  setTimeout(() => button.replaceChildren("Copy"), 2000);
 }
 
 /** @type {(volume: Volume, limit: number, what: string) => string[]} */

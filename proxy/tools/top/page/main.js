@@ -4,11 +4,11 @@
 /** @import { Report } from "./report.js" */
 import { isRefusal } from "./columns.js";
 import { drawDetails } from "./details.js";
-import { byId, control, keepingSelection, render, selectedRange, tag } from "./dom.js";
+import { byId, control, copyText, keepingSelection, render, selectedRange, tag } from "./dom.js";
 import { Feed } from "./feed.js";
 import { findMatches } from "./filter.js";
 import { slide } from "./histogram.js";
-import { copySuggestion, drawLimits, updateSuggestion } from "./limits.js";
+import { drawLimits, updateSuggestion } from "./limits.js";
 import { drawOverview } from "./overview.js";
 import { drawProblems, drawRefusals } from "./refusals.js";
 import { drawTraffic } from "./traffic.js";
@@ -27,7 +27,9 @@ const feed = new Feed(() => {
 function draw() {
   const { report } = feed;
   const matches = report && findMatches(report);
-  document.title = `${capitalized(view.tab)} – sizegate`;
+  // A narrow tab of the browser shows only the start of the title.
+  document.title = [report?.listen[0], capitalized(view.tab), "sizegate"].filter(Boolean).join(" – ");
+  render("listener", report?.listen[0]);
   for (const id of CONTROLS) {
     if (control(id).value !== view[id]) control(id).value = view[id];
   }
@@ -109,7 +111,7 @@ for (const id of CONTROLS) control(id).oninput = () => choose({ [id]: control(id
 byId("pause").onclick = togglePause;
 byId("limit").oninput = slide;
 byId("update").onclick = updateSuggestion;
-byId("copy").onclick = copySuggestion;
+byId("copy").onclick = () => copyText(byId("suggestion"), byId("copy"));
 byId("close").onclick = () => choose(NO_DETAILS);
 byId("details").oncancel = () => choose(NO_DETAILS);
 byId("details").onmousedown = event => {

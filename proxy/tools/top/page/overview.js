@@ -3,12 +3,12 @@
 /** @import { Content } from "./dom.js" */
 /** @import { Matches } from "./filter.js" */
 /** @import { Attention, Group, Report } from "./report.js" */
-import { VHOST, attentionKey, groupColumns, groupKey, isRefusal, outdatedMark, overHeading, subjectOf, toneOf, totalOf } from "./columns.js";
+import { VHOST, attentionKey, groupColumns, groupKey, isRefusal, outdatedMark, overHeading, subjectOf, totalOf } from "./columns.js";
 import { byId, card, joined, note, quiet, render, tag, titled } from "./dom.js";
 import { isFiltered, nothing, rowsAt } from "./filter.js";
 import { shortened, table } from "./table.js";
 import { drawTimeline } from "./timeline.js";
-import { link, view } from "./view.js";
+import { clientLink, link, view } from "./view.js";
 import { ago, byteRate, capitalized, count, counted, limitText, messageRate, period, sizeBeside } from "./words.js";
 
 /** So many rows fit the first screen of a laptop. */
@@ -21,7 +21,7 @@ const MAX_BUSIEST = 8;
  */
 export function drawOverview(report, matches) {
   const isSilent = report.sent.day.messages + report.received.day.messages === 0;
-  render("state", stateCards(report));
+  render("state", stateCards(report, matches));
   render("attention", attentionList(report, matches.attention));
   byId("first-steps").hidden = !isSilent;
   byId("timeline").hidden = isSilent;
@@ -37,8 +37,11 @@ export function drawOverview(report, matches) {
     (!report.has_users || (isFiltered() && matches.clients.length > 0)) && busiestCard(report, "client", matches.clients));
 }
 
-/** @param {Report} report */
-function stateCards(report) {
+/**
+ * @param {Report} report
+ * @param {Matches} matches
+ */
+function stateCards(report, matches) {
   /** @type {(label: string, value: string, remark: Content, tone?: string) => Content} */
   const figure = (label, value, remark, tone = "") => tag("div", { class: "card" },
     tag("dt", {}, label), tag("dd", { class: `figure ${tone}` }, value), tag("dd", {}, remark));
@@ -62,9 +65,23 @@ function stateCards(report) {
       report.enforcement === "enforced" ? "good" : "warning"),
     figure("Clients", count(report.connections), troubles ? tag("strong", { class: "alarm" }, troubles) : broker),
     figure(`${capitalized(way)} now`, byteRate(report.now[way].bytes_per_second),
-      `${messageRate(report.now[way].messages_per_second)} msg/s`),
+      [`${messageRate(report.now[way].messages_per_second)} msg/s`, busiestNow(report, matches.clients)]),
     figure(`${overHeading(report)} ${period(report, span)}`, count(over), among, over ? "alarm" : ""),
   ];
+}
+
+/**
+ * The clients with the largest shares of the current rates. A filter hides those that it does not find.
+ * @type {(report: Report, kept: Group[]) => Content}
+ */
+function busiestNow(report, kept) {
+  const { messages, bytes } = report.busiest_now[view.way];
+  const preposition = view.way === "sent" ? "from" : "to";
+  /** @type {(share: typeof bytes, unit: string) => Content} */
+  const words = (share, unit) => share && kept.includes(report.by_client[share.index])
+    && [`${share.percent || "< 1"} % ${unit}${preposition} `, clientLink(report.by_client[share.index])];
+  const [ofMessages, ofBytes] = [words(messages, ""), words(bytes, "of the bytes ")];
+  return [ofMessages && [", ", ofMessages], ofBytes && tag("div", {}, ofBytes)];
 }
 
 /** @type {(report: Report, rule: string) => boolean} */
@@ -81,18 +98,31 @@ function attentionList(report, items) {
       note(`sizegate knows of no problem, and has seen no oversized message ${period(report, "hour")}.`),
     ];
   }
-  const { shown, toggle } = shortened("Attention", items, attentionKey, MAX_ATTENTION);
-  const lines = shown.map(({ row: item, id }) => {
-    const tab = isRefusal(item) ? "refusals" : item.kind === "problem" ? "problems" : "limits";
-    return tag("li", { "data-key": id },
-      link({ tab }, capitalized(item.summary), { class: `summary ${toneOf(item)}` }),
-      item.name && [" ", subjectOf(report, item)],
-      item.age_seconds !== undefined && [", ", tag("span", { class: "quiet short" }, ago(item.age_seconds))],
-      note(outdatedMark(item), attentionDetail(report, item)));
-  });
-  const hidden = report.attention.filter(item => !item.is_duplicate).length - items.length;
-  return [tag("ul", {}, lines), toggle, hidden > 0 && note(`The filter hides ${counted(hidden, "entry", "entries")}.`)];
+  const { shown, toggle } = shortened("Attention", items.filter(item => !hasEnded(item)), attentionKey, MAX_ATTENTION);
+  const lines = shown.map(({ row: item, id }) => tag("li", { "data-key": id },
+    link({ tab: tabOf(item) }, capitalized(item.summary), { class: `summary ${item.severity}` }),
+    item.name && [" ", subjectOf(report, item)],
+    item.age_seconds !== undefined && [", ", tag("span", { class: "quiet short" }, ago(item.age_seconds))],
+    note(outdatedMark(item), attentionDetail(report, item))));
+
+  const all = report.attention.filter(item => !item.is_duplicate);
+  const hidden = all.length - items.length;
+  const earlier = items.filter(hasEnded);
+  const tabs = [...new Set(earlier.map(tabOf))].sort().map(tab => link({ tab }, capitalized(tab)));
+  return [
+    all.every(hasEnded) && tag("p", { class: "good" }, tag("strong", {}, "Nothing needs attention now.")),
+    tag("ul", {}, lines),
+    toggle,
+    earlier.length > 0 && note(`${count(earlier.length)} earlier; see `, joined(tabs, " and "), "."),
+    hidden > 0 && note(`The filter hides ${counted(hidden, "entry", "entries")}.`),
+  ];
 }
+
+/** @param {Attention} item */
+const hasEnded = item => item.recency === "ended";
+
+/** @type {(item: Attention) => "refusals" | "problems" | "limits"} */
+const tabOf = item => isRefusal(item) ? "refusals" : item.kind === "problem" ? "problems" : "limits";
 
 /**
  * The report's own detail has the terminal's units, and no address.

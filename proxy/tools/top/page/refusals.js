@@ -7,8 +7,8 @@ import { ADDRESS, LIMIT, PEER, RULE, SIZE, VHOST, WHEN, attentionKey, clientColu
 import { card, joined, note, quiet, render, tag, titled } from "./dom.js";
 import { nothing } from "./filter.js";
 import { table } from "./table.js";
-import { nameLink } from "./view.js";
-import { bytes, counted, period } from "./words.js";
+import { clientLink, nameLink } from "./view.js";
+import { AFTER_USER, bytes, counted, period } from "./words.js";
 
 /**
  * @param {Report} report
@@ -92,9 +92,9 @@ function problemClient(report, problem) {
 
   const row = report.by_client.find(other => other.name === name);
   const isUser = name && report.by_user.some(user => user.user === name);
-  const first = isUser ? nameLink("user", name) : row ? nameLink("client", row.name, row.vhosts[0]) : name ?? problem.claimed_name;
-  const id = problem.client_id === name ? undefined : problem.client_id ?? problem.claimed_client;
-  return joined([first, id, problem.earlier_clients && quiet("(several ids)")].filter(Boolean), " ");
+  const first = isUser ? nameLink("user", name) : row ? clientLink(row) : name ?? problem.claimed_name;
+  const id = problem.client_id === name ? undefined : problem.client_id ?? problem.sole_id ?? problem.claimed_client;
+  return [joined([first, id].filter(Boolean), quiet(AFTER_USER)), problem.earlier_clients && quiet(" (several ids)")];
 }
 
 /** @type {(report: Report, label: string, rows: Problem[], most?: number) => Content} */

@@ -7,6 +7,9 @@ export type Count = { messages: number; bytes: number; refused: number };
 export type Volume = { messages: number; bytes: number };
 export type Rate = { bytes_per_second: number; messages_per_second: number };
 
+/** What the rows of clients, messages and slots say about their client. */
+export type ClientNames = { name: string; user?: string | null; client?: string | null; vhost?: string | null; vhosts?: string[] };
+
 /** Indexes into `search.terms`. */
 export type Findable = { found_by?: number[] };
 
@@ -29,6 +32,7 @@ export interface Report extends Record<Way, Totals> {
   has_users: boolean;
   has_vhosts: boolean;
   now: Record<Way, Rate>;
+  busiest_now: Record<Way, Partial<Record<"messages" | "bytes", { index: number; percent: number }>>>;
   timeline: Record<Span, Slot[]>;
   attention: Attention[];
   by_user: Group[];
@@ -74,6 +78,8 @@ export interface Group extends Findable, Record<Way, GroupWay> {
   client?: string;
   from: string;
   vhosts: string[];
+  selector?: string;
+  no_selector?: string;
   protocol: string;
   connections?: number;
   logins?: number;
@@ -147,6 +153,7 @@ export interface Problem {
   text: string;
   hint?: string;
   client_id?: string;
+  sole_id?: string;
   claimed_name?: string;
   claimed_client?: string;
   earlier_clients?: string[];
@@ -172,6 +179,7 @@ export interface BusyLists extends Record<"forwarded" | "unattributed" | "unattr
 export interface Busy extends Findable, Volume {
   name: string;
   user?: string;
+  client?: string;
   vhost?: string;
   peer?: string;
 }

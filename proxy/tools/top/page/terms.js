@@ -1,13 +1,15 @@
 // Compares a filter with the terms of the report, as `tools/top/filter.rs` does.
 
+import { AFTER_USER } from "./words.js";
+
 const SELECTOR = /^\s*(PEER|ADDRESS|CLIENT|USER|GROUP|VHOST):(.*)$/s;
 
 /**
- * The parts of a filter, in capitals. A row has to match all of them.
+ * The parts of a filter, in capitals. A row has to match all of them. A name may be copied from the page.
  * @type {(filter: string) => string[]}
  */
 export const selectorsOf = filter =>
-  filter.trim() ? filter.trim().toUpperCase().split(/,(?=\s*(?:PEER|ADDRESS|CLIENT|USER|GROUP|VHOST):)/) : [];
+  filter.trim() ? filter.trim().replaceAll(AFTER_USER, " ").toUpperCase().split(/,(?=\s*(?:PEER|ADDRESS|CLIENT|USER|GROUP|VHOST):)/) : [];
 
 /**
  * Plain text matches any part of a term. A selector or a pattern has to match all of it, as in a rule.

@@ -5,8 +5,8 @@
 import { atLeast, overHeading } from "./columns.js";
 import { quiet, render, tag } from "./dom.js";
 import { isFiltered } from "./filter.js";
-import { choose, nameLink, view } from "./view.js";
-import { ago, byteRate, count, messageRate, minuteOfDay, shortBytes, shortCount } from "./words.js";
+import { choose, partyLink, view } from "./view.js";
+import { ago, byteRate, clientText, count, messageRate, minuteOfDay, shortBytes, shortCount } from "./words.js";
 
 /** @typedef {ReturnType<typeof barsOf>[number]} Bar */
 
@@ -36,10 +36,13 @@ export function drawTimeline(report, matches) {
     choose({ at: String(Math.floor((bar.start + bar.end) / 2)) });
   };
 
+  // The current rate covers ten seconds, so it may be above the peak.
+  const average = `${SLOT_SECONDS[view.span] / 60}-minute average`;
+
   assignSeries(bars);
   render("series",
     series.map((busy, at) => busy && tag("li", { "data-key": busy.name },
-      tag("i", { class: `series-${at}` }), nameLink(report.has_users ? "user" : "client", busy.name, busy.vhost))),
+      tag("i", { class: `series-${at}` }), partyLink(report.has_users ? "user" : "client", busy))),
     tag("li", {}, tag("i", { class: "others" }), "others"),
     tag("li", {}, tag("i", { class: "marker" }), overHeading(report).toLowerCase()));
   render("slots", slotChart(bars, index, pick));
@@ -48,7 +51,7 @@ export function drawTimeline(report, matches) {
       tag("p", {}, tag("strong", {}, minuteOfDay(chosen.start)), `, ${ago(chosen.age)}: ${slotRate(chosen.rate)} ${view.way}`,
         isFiltered() && " by all clients",
         chosen.refused > 0 && [", ", tag("span", { class: "alarm" }, `${count(chosen.refused)} ${overHeading(report).toLowerCase()}`)],
-        chosen === peak && peak.weight > 0 && quiet(isFiltered() ? " (the peak of the matching names)" : " (the peak; choose any bar)")),
+        chosen === peak && peak.weight > 0 && quiet(isFiltered() ? ` (the peak ${average} of the matching names)` : ` (the peak ${average}; choose any bar)`)),
       tag("button", { type: "button", "aria-label": "Earlier slot", onclick: () => pick(index - 1) }, "‹"),
       tag("button", { type: "button", "aria-label": "Later slot", onclick: () => pick(index + 1) }, "›")),
     tag("dl", { class: "facts" },
@@ -128,7 +131,7 @@ function slotChart(bars, index, pick) {
   };
   /** @param {Bar} bar */
   const summary = bar =>
-    [`${minuteOfDay(bar.start)}, ${ago(bar.age)}: ${slotRate(bar.rate)}`, ...bar.clients.map(busy => busy.name)].join("\n");
+    [`${minuteOfDay(bar.start)}, ${ago(bar.age)}: ${slotRate(bar.rate)}`, ...bar.clients.map(clientText)].join("\n");
   const grid = Array.from({ length: lines + 1 }, (_, at) => tag("div", { class: "grid", style: `bottom: ${100 * at / lines}%` },
     tag("span", {}, view.measure === "bytes" ? shortBytes(at * step) : shortCount(at * step))));
   const stacks = bars.map((bar, at) => tag("div",
@@ -165,7 +168,7 @@ function gridStep(highest) {
  */
 function busyList(kind, bar) {
   const unknown = bar.unattributed[kind];
-  const items = bar[`${kind}s`].map(busy => tag("li", { "data-key": busy.name }, nameLink(kind, busy.name, busy.vhost), " ",
+  const items = bar[`${kind}s`].map(busy => tag("li", { "data-key": busy.name }, partyLink(kind, busy), " ",
     tag("span", { class: "short" }, atLeast(unknown > 0), slotRate(busy[view.measure] / bar.seconds))));
   if (unknown > 0) items.push(tag("li", { class: "warning" }, `${Math.ceil(100 * unknown / bar.total)} % unattributed`));
   const none = quiet(isFiltered() ? "None of the busiest matches the filter." : "none");

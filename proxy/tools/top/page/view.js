@@ -2,12 +2,14 @@
 // #/traffic?filter=shop&span=day
 
 /** @import { Attributes, Content, Tag } from "./dom.js" */
-import { selectedRange, tag } from "./dom.js";
+/** @import { ClientNames } from "./report.js" */
+import { joined, quiet, selectedRange, tag } from "./dom.js";
+import { AFTER_USER, nameParts } from "./words.js";
 
 /** @typedef {ReturnType<typeof parseView>} View */
 
 export const TABS = /** @type {const} */ (["overview", "traffic", "refusals", "limits", "problems"]);
-export const NO_DETAILS = /** @type {const} */ ({ details: "", name: "", vhost: "" });
+export const NO_DETAILS = /** @type {const} */ ({ details: "", name: "", vhost: "", user: "", id: "" });
 const DEFAULT_VIEW = parseView("");
 
 export const view = parseView(location.hash);
@@ -32,6 +34,9 @@ function parseView(fragment) {
     details: oneOf("details", ["", "user", "client", "address", "rule"]),
     name: fields.get("name") ?? "",
     vhost: fields.get("vhost") ?? "",
+    /** Two clients can have one name, such as `b c` of the user `a`, and `c` of the user `a b`. */
+    user: fields.get("user") ?? "",
+    id: fields.get("id") ?? "",
   };
 }
 
@@ -67,10 +72,24 @@ export const link = (changes, content, attributes) =>
 
 /**
  * A name that opens its details.
- * @type {(details: View["details"], name: string, vhost?: string | null) => Tag}
+ * @type {(details: "user" | "address" | "rule", name: string) => Tag}
  */
-export const nameLink = (details, name, vhost) =>
-  link({ details, name, vhost: vhost ?? "" }, name.trim() ? name : "(empty)", { class: "name", "data-key": name });
+export const nameLink = (details, name) =>
+  link({ ...NO_DETAILS, details, name }, name.trim() ? name : "(empty)", { class: "name", "data-key": name });
+
+/** @param {ClientNames} row */
+export const clientLink = row => link(
+  { details: "client", name: row.name, vhost: row.vhost ?? row.vhosts?.[0] ?? "", user: row.user ?? "", id: row.client ?? "" },
+  row.name.trim() ? clientName(row) : "(empty)", { class: "name", "data-key": row.name });
+
+/** @type {(kind: "user" | "client", row: ClientNames) => Tag} */
+export const partyLink = (kind, row) => kind === "user" ? nameLink("user", row.name) : clientLink(row);
+
+/**
+ * The name of a client, in which one can see where its user ends.
+ * @type {(row: ClientNames) => Content}
+ */
+export const clientName = row => joined(nameParts(row).map(part => tag("bdi", {}, part)), quiet(AFTER_USER));
 
 /**
  * A browser that follows the link by itself may drop the focus.

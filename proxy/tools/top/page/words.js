@@ -1,7 +1,8 @@
 // Numbers, sizes and times as text.
 
-/** @import { Report, Span } from "./report.js" */
+/** @import { ClientNames, Report, Span } from "./report.js" */
 
+export const AFTER_USER = " › ";
 const SPAN_SECONDS = { hour: 3600, day: 86_400 };
 const NUMBER = new Intl.NumberFormat("en");
 const BINARY_UNITS = [" bytes", " KiB", " MiB", " GiB", " TiB", " PiB", " EiB"];
@@ -91,6 +92,15 @@ export const period = (report, span) => isCut(report, span) ? `since ${minuteOfD
  * @type {(report: Report, span: Span) => boolean}
  */
 export const isCut = (report, span) => report.uptime_seconds < SPAN_SECONDS[span];
+
+/**
+ * The user and the id of a client, or else its only name.
+ * @type {(row: ClientNames) => string[]}
+ */
+export const nameParts = ({ name, user }) => user && name.startsWith(`${user} `) ? [user, name.slice(user.length + 1)] : [name];
+
+/** @param {ClientNames} row */
+export const clientText = row => nameParts(row).join(AFTER_USER);
 
 /** @param {string[]} names */
 export const listed = names => names.slice(0, 5).join(", ") + (names.length > 5 ? ", …" : "");

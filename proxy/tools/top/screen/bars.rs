@@ -12,7 +12,7 @@ use crate::settings::cli::counted;
 use crate::tools::report::FullReport;
 use crate::tools::report::marks::Enforcement;
 use crate::tools::shared::text::{age, printable};
-use crate::tools::top::query;
+use crate::tools::top::query::{self, Sort};
 use crate::tools::top::tables::{blocked, headline};
 
 pub(super) fn state(full: &FullReport, width: u16) -> Line<'static> {
@@ -24,7 +24,8 @@ pub(super) fn state(full: &FullReport, width: u16) -> Line<'static> {
     if let Some(block) = blocked(full) {
         // The reason comes before all that a narrow screen may cut.
         let rest = format!(
-            "   {}   sizegate {}",
+            "   {}   {}   version {}",
+            instance(full),
             counted(report.connections as usize, "client"),
             printable(&report.version)
         );
@@ -36,28 +37,37 @@ pub(super) fn state(full: &FullReport, width: u16) -> Line<'static> {
         return format!("{outage}{block}").red().bold() + rest.into();
     }
 
+    let further = report.listen.iter().skip(1);
     let parts = [
-        format!("sizegate {}", printable(&report.version)).bold(),
+        instance(full).bold(),
+        match report.broker_reachable {
+            true => "broker answers".green(),
+            false => "broker unreachable".red().bold(),
+        },
         match full.enforcement {
             Enforcement::Enforced => "limits enforced".green(),
             Enforcement::DryRun => "dry run".yellow(),
             Enforcement::NoLimits => "no limits".yellow(),
         },
-        match report.broker_reachable {
-            true => "broker answers".green(),
-            false => "broker unreachable".red().bold(),
-        },
         counted(report.connections as usize, "client").into(),
         format!("up {}", age(report.uptime_seconds)).into(),
-        format!("on {}", printable(&report.listen.join(" "))).into(),
+        format!("version {}", printable(&report.version)).into(),
     ];
-    spaced(parts, "   ", width.into())
+    let further = further.map(|listen| format!("also on {}", printable(listen)).into());
+    spaced(parts.into_iter().chain(further), "   ", width.into())
+}
+
+/// Its first listener tells a sizegate from the others on its host.
+fn instance(full: &FullReport) -> String {
+    let first = full.report.listen.first().map_or("", String::as_str);
+    format!("sizegate on {}", printable(first))
 }
 
 /// Replaces the state, which is no longer known.
-pub(super) fn no_answer(since: Duration) -> Line<'static> {
+pub(super) fn no_answer(full: &FullReport, since: Duration) -> Line<'static> {
     let text = format!(
-        "sizegate does not answer. These figures are {} old. Trying again.",
+        "{} does not answer. The figures are {} old. Retrying.",
+        instance(full),
         age(since.as_secs())
     );
     Line::from(text).red().bold().reversed()
@@ -157,8 +167,17 @@ pub(super) fn keys(controls: &Controls, width: u16) -> Line<'static> {
         true => "p resume  ? help  q quit",
         false => "p pause  ? help  q quit",
     };
+    // A key for the present order would change nothing.
+    let present = match controls.query.sort {
+        Sort::Share => "% by limit",
+        Sort::Logins => "i by logins",
+        Sort::Largest => "l largest",
+        Sort::OverLimit => "x over",
+        _ => controls.query.measure().pick("", "n by messages"),
+    };
+    let own = own.into_iter().filter(|key| *key != present);
     let room = usize::from(width).saturating_sub(last.len() + 2);
-    (spaced(own.into_iter().map(Span::from), "  ", room) + Span::from(last)).dim()
+    (spaced(own.map(Span::from), "  ", room) + Span::from(last)).dim()
 }
 
 /// The first parts that fit, each followed by a gap.

@@ -1,4 +1,4 @@
-//! The timeline as bars, between a line with the current rates and an axis.
+//! The current rates, the busiest clients, and the timeline as bars.
 
 use ratatui::buffer::Buffer;
 use ratatui::layout::Constraint::{Fill, Length};
@@ -6,7 +6,10 @@ use ratatui::layout::{Layout, Rect};
 use ratatui::style::Stylize;
 use ratatui::text::Line;
 use ratatui::widgets::{RenderDirection, Sparkline, Widget};
+use unicode_width::UnicodeWidthStr;
 
+use super::grid::shortened;
+use crate::tools::report::busiest::ClientShare;
 use crate::tools::report::timeline::SlotReport;
 use crate::tools::shared::text::printable;
 use crate::tools::top::query::Span;
@@ -20,6 +23,11 @@ pub(super) fn height(scope: &TableScope<'_>, room: u16) -> u16 {
         0..16 => 1,
         _ => (3 + room / 6).min(11),
     }
+}
+
+/// The further lines with which the overview names the busiest clients. They stay without traffic, so that nothing moves.
+pub(super) fn busiest_height(scope: &TableScope<'_>) -> u16 {
+    scope.full.now.is_some().into()
 }
 
 pub(super) fn draw(
@@ -36,71 +44,128 @@ pub(super) fn draw(
         return format!("Rates and the timeline are {}.", scope.unavailable()).render(area, buffer);
     };
     let slots = scope.query.span.of(timeline);
-    caption(scope, slots, area.width).render(area, buffer);
 
-    let (most, minutes) = match scope.query.span {
-        Span::Hour => (60, 1),
-        Span::Day => (72, 20),
-    };
-    let room = area.width.saturating_sub(INDENT);
-    let visible = room.min(most);
-    let bar_width = (room / most).max(1);
-    if area.height < 4 || visible == 0 {
-        return;
+    // The view of the timeline names the busiest clients of its selected slot instead.
+    let names_height = selected.map_or(busiest_height(scope), |_| 0);
+    let [rates, names, plot] =
+        Layout::vertical([Length(1), Length(names_height), Fill(1)]).areas(area);
+    caption(scope, slots, area.width).render(rates, buffer);
+    busiest_now(scope, area.width).render(names, buffer);
+    if plot.height >= 3 {
+        draw_bars(scope, slots, selected, plot, buffer);
     }
-    let plot = Rect {
-        x: area.x + INDENT,
-        width: visible * bar_width,
-        ..area
-    };
-    let [_, bars, marks, axis] =
-        Layout::vertical([Length(1), Fill(1), Length(1), Length(1)]).areas(plot);
+}
 
-    let newest_first = slots.iter().rev().take(visible.into());
-    let highest = newest_first
-        .clone()
-        .map(|slot| settled_rate(scope, slot))
-        .fold(f64::MIN_POSITIVE, f64::max);
+/// The bars beside their top value, above the marks and the times.
+fn draw_bars(
+    scope: &TableScope<'_>,
+    slots: &[SlotReport],
+    selected: Option<&SlotReport>,
+    area: Rect,
+    buffer: &mut Buffer,
+) {
+    let rates = slots.iter().map(|slot| settled_rate(scope, slot));
+    let highest = rates.fold(0.0, f64::max);
+    let [scale, plot] = Layout::horizontal([Length(SCALE_WIDTH), Fill(1)])
+        .spacing(1)
+        .areas(area);
+    let [bars, marks, axis] = Layout::vertical([Fill(1), Length(1), Length(1)]).areas(plot);
+    Line::from(rate_text(scope, highest))
+        .dim()
+        .right_aligned()
+        .render(scale, buffer);
+
+    // The slots of each column, from the right. A slot has several columns, unless the screen is narrow.
+    let places = slots.len().max(MIN_SLOTS);
+    let width = usize::from(plot.width);
+    let columns = (0..width).map(|column| {
+        let [first, end] = [column, column + 1].map(|edge| edge * places / width);
+        slots.iter().rev().take(end.max(first + 1)).skip(first)
+    });
+
     // A character has eight steps. Rounding up keeps a little traffic apart from none.
     let steps = u64::from(bars.height) * 8;
-    let heights = newest_first.clone().map(|slot| {
-        ((slot.rate(load(scope, slot)) / highest).min(1.0) * steps as f64).ceil() as u64
+    let heights = columns.map(|own| {
+        let rate = own
+            .map(|slot| slot.rate(load(scope, slot)))
+            .fold(0.0, f64::max);
+        ((rate / highest.max(f64::MIN_POSITIVE)).min(1.0) * steps as f64).ceil() as u64
     });
     Sparkline::default()
-        .data(heights.flat_map(|height| std::iter::repeat_n(height, bar_width.into())))
+        .data(heights)
         .max(steps)
         .direction(RenderDirection::RightToLeft)
         .cyan()
         .render(bars, buffer);
 
-    "─".repeat(plot.width.into()).dim().render(marks, buffer);
-    for (slot, number) in newest_first.zip(1..) {
-        let mark = match slot.way(scope.query.direction).0.refused {
-            _ if selected.is_some_and(|selected| std::ptr::eq(selected, slot)) => "▲".bold(),
-            0 => continue,
-            _ => "!".red(),
+    let mut symbols = vec!["─".dim(); width];
+    for (number, slot) in slots.iter().rev().enumerate() {
+        let middle = (2 * number + 1) * width / (2 * places);
+        let Some(symbol) = symbols.get_mut(middle) else {
+            continue;
         };
-        mark.not_dim().render(
-            Rect {
-                x: plot.right() - number * bar_width,
-                width: 1,
-                ..marks
-            },
-            buffer,
-        );
+        if selected.is_some_and(|selected| std::ptr::eq(selected, slot)) {
+            *symbol = SELECTED.bold();
+        } else if slot.way(scope.query.direction).0.refused > 0 && symbol.content != SELECTED {
+            *symbol = "!".red();
+        }
     }
+    Line::from_iter(symbols.into_iter().rev()).render(marks, buffer);
 
-    let label = |minutes: u16| match minutes % 60 {
-        0 => format!("{}h ago", minutes / 60),
-        _ => format!("{minutes}m ago"),
+    let label = |minutes: usize| match (minutes / 60, minutes % 60) {
+        (0, minutes) => format!("{minutes}m ago"),
+        (hours, 0) => format!("{hours}h ago"),
+        (hours, minutes) => format!("{hours}h{minutes:02}m ago"),
     };
-    Line::from(label(visible * minutes))
-        .dim()
-        .render(axis, buffer);
-    Line::from(label(visible * minutes / 2))
+    let minutes = places * slot_minutes(scope);
+    Line::from(label(minutes)).dim().render(axis, buffer);
+    Line::from(label(minutes / 2))
         .centered()
         .render(axis, buffer);
     Line::from("now").right_aligned().render(axis, buffer);
+}
+
+/// The clients with the largest shares of the current rates. A filter hides those that it does not find.
+fn busiest_now(scope: &TableScope<'_>, width: u16) -> Line<'static> {
+    let busiest = scope.full.busiest_now.of(scope.query.direction);
+    let shares = [(busiest.messages, "messages"), (busiest.bytes, "bytes")];
+    let mut parts = Vec::from_iter(shares.into_iter().filter_map(|(share, noun)| {
+        let ClientShare { index, percent } = share?;
+        let row = scope.full.by_client.get(index)?;
+        let percent = if percent == 0 {
+            "<1".to_owned()
+        } else {
+            percent.to_string()
+        };
+        let part = (
+            printable(&scope.row_name(row)),
+            format!(" {percent}% of {noun}"),
+        );
+        scope.filter.keeps(&row.found_by).then_some(part)
+    }));
+
+    // Long names share the room, and a narrow screen has only the first.
+    let label = if width < MIN_FOR_TWO_NAMES {
+        ""
+    } else {
+        "Now: "
+    };
+    parts.truncate(if width < MIN_FOR_TWO_NAMES { 1 } else { 2 });
+    let words: usize = parts.iter().map(|(_, share)| share.len()).sum();
+    let gaps = parts.len().saturating_sub(1) * GAP.len();
+    let mut room = usize::from(width).saturating_sub(label.len() + words + gaps);
+
+    let mut line = Line::default();
+    for (at, (name, share)) in parts.iter().enumerate() {
+        let for_next = parts
+            .get(at + 1)
+            .map_or(0, |(next, _)| next.width().min(room / 2));
+        let name = shortened(name, room - for_next);
+        room = room.saturating_sub(name.width());
+        line.push_span(if at == 0 { label } else { GAP });
+        line.extend([name.bold(), share.clone().into()]);
+    }
+    line
 }
 
 /// The current rates and the highest bar. Like the bars, they count all clients, even under a filter.
@@ -118,13 +183,19 @@ fn caption(scope: &TableScope<'_>, slots: &[SlotReport], width: u16) -> Line<'st
     if let Some(peak) =
         active.max_by(|a, b| settled_rate(scope, a).total_cmp(&settled_rate(scope, b)))
     {
-        let rate = peak.rate(load(scope, peak));
-        let rate = measure.pick(byte_rate(rate), format!("{} msg/s", message_rate(rate)));
-        line.push_span(format!("   peak {rate}, {} ago", ago(peak)));
+        // The current rate covers ten seconds, so it may be above the peak.
+        let rate = rate_text(scope, peak.rate(load(scope, peak)));
+        let minutes = slot_minutes(scope);
+        let words = format!("{GAP}peak {rate} ({minutes}m average)");
+        if line.width() + words.width() > width.into() {
+            return line;
+        }
+        line.push_span(format!("{words}, {} ago", ago(peak)));
 
         let (_, lists) = peak.way(query.direction);
         let [users, clients] = scope.filter.busy(lists);
-        let names = [&clients[..], &[]].map(|clients| leader(lists, &users, clients, measure));
+        let names =
+            [&clients[..], &[]].map(|clients| leader(scope, lists, &users, clients, measure));
         let mut endings = names
             .iter()
             .flatten()
@@ -134,6 +205,18 @@ fn caption(scope: &TableScope<'_>, slots: &[SlotReport], width: u16) -> Line<'st
     }
 
     line
+}
+
+fn rate_text(scope: &TableScope<'_>, rate: f64) -> String {
+    let messages = format!("{} msg/s", message_rate(rate));
+    scope.query.measure().pick(byte_rate(rate), messages)
+}
+
+fn slot_minutes(scope: &TableScope<'_>) -> usize {
+    match scope.query.span {
+        Span::Hour => 1,
+        Span::Day => 20,
+    }
 }
 
 fn load(scope: &TableScope<'_>, slot: &SlotReport) -> u64 {
@@ -150,5 +233,11 @@ fn settled_rate(scope: &TableScope<'_>, slot: &SlotReport) -> f64 {
 
 /// In a younger slot, one message would look like a flood.
 const MIN_SCALED_SECONDS: u64 = 10;
-/// As far as the rows of a table.
-const INDENT: u16 = 2;
+/// A young sizegate has few slots. The chart has room for at least so many, as on the page.
+const MIN_SLOTS: usize = 15;
+/// As wide as `123.4k msg/s`.
+const SCALE_WIDTH: u16 = 12;
+/// A narrower screen would leave too little of two names.
+const MIN_FOR_TWO_NAMES: u16 = 70;
+const SELECTED: &str = "▲";
+const GAP: &str = "   ";

@@ -9,6 +9,7 @@ use crate::services::names::without_signatures;
 use crate::settings::cli::counted;
 use crate::tools::report::attention::{Attention, RowIndex};
 use crate::tools::report::links::{indexes, is_row_of, linked};
+use crate::tools::report::selector::RowSelector;
 use crate::tools::report::timeline::SlotReport;
 use crate::tools::report::{Count, GroupDirection, GroupReport, RuleReport};
 use crate::tools::shared::text::{Heading, age, bytes, count, exact_limit};
@@ -117,6 +118,7 @@ impl Details<'_> {
         self.sheet
             .field(FROM.name, &joined(origin.filter(|text| !text.is_empty())));
 
+        self.selector(group);
         if group.is_lower_bound.day {
             self.sheet.field(
                 "Incomplete",
@@ -133,6 +135,27 @@ impl Details<'_> {
         self.way("RECEIVED", &group.received);
         self.problems(&group.problems);
         self.refusals(&group.refusals, sent + received);
+    }
+
+    fn selector(&mut self, group: &GroupReport) {
+        const LABEL: &str = "Selector";
+        match &group.selector {
+            Some(RowSelector::Selector(text)) if self.sheet.whole_field(LABEL, text) => {
+                let flags = "for --limit SELECTOR=SIZE, --rate SELECTOR=RATE or --deny SELECTOR";
+                self.sheet.field("", flags);
+                if group.client.is_none() {
+                    self.sheet.field("", "It matches all clients of this user.");
+                }
+            }
+            // A copy of several lines would be another rule.
+            Some(RowSelector::Selector(_)) => self.sheet.field(
+                LABEL,
+                "It is too long for this terminal. Widen it, or use top --json.",
+            ),
+            Some(RowSelector::NoSelector(why)) => self.sheet.field(LABEL, &format!("None. {why}")),
+            None if group.client.is_some() => self.sheet.field(LABEL, &self.scope.unavailable()),
+            None => {}
+        }
     }
 
     fn way(&mut self, title: &str, way: &GroupDirection) {
@@ -227,7 +250,10 @@ impl Details<'_> {
         let mut cause_before = None;
         for entry in entries {
             let it = &entry.message;
-            let name = it.client.name.clone() + if entry.several_clients { SEVERAL } else { "" };
+            let name = self
+                .scope
+                .separated(&it.client.name, it.client.user.as_deref())
+                + if entry.several_clients { SEVERAL } else { "" };
             let cause = (
                 &it.client.name,
                 entry.several_clients,
@@ -265,7 +291,7 @@ impl Details<'_> {
         });
         for it in linked(&self.scope.full.problems, indexes) {
             let circumstances = [
-                Some(client_names(it)).filter(|names| !names.is_empty()),
+                Some(client_names(self.scope, it)).filter(|names| !names.is_empty()),
                 it.node.clone(),
                 Some(counted(it.count as usize, "time")),
             ];
@@ -308,7 +334,8 @@ impl Details<'_> {
                         it.vhost.as_ref().map(|vhost| format!("in {vhost}")),
                         it.peer.map(|peer| format!("from {peer}")),
                     ];
-                    let text = format!("{}: {}", it.name, joined(facts.iter().flatten()));
+                    let name = self.scope.separated(&it.name, it.user.as_deref());
+                    let text = format!("{name}: {}", joined(facts.iter().flatten()));
                     self.sheet.field(label, &text);
                     label = "";
                 }

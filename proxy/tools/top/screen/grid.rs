@@ -191,15 +191,10 @@ impl<'a> Grid<'a> {
         {
             // The id before an IP address singles the device out, and a cut in the middle would remove its end.
             self.cell(column, names)
+        } else if PROSE.contains(&column.heading) {
+            format!("{}…", text.unicode_truncate(column.width - 1).0).into()
         } else {
-            // The names of a fleet often differ only at their end.
-            let tail = if PROSE.contains(&column.heading) {
-                0
-            } else {
-                column.width / 2
-            };
-            let (start, _) = text.unicode_truncate(column.width - tail - 1);
-            format!("{start}…{}", text.unicode_truncate_start(tail).0).into()
+            shortened(text, column.width).into()
         }
     }
 }
@@ -243,6 +238,16 @@ impl Widget for Grid<'_> {
             &mut TableState::new().with_selected(self.selected),
         );
     }
+}
+
+/// A name within a width. It loses its middle, because the names of a fleet often differ only at their end.
+pub(super) fn shortened(name: &str, width: usize) -> String {
+    if name.width() <= width {
+        return name.to_owned();
+    }
+    let tail = width / 2;
+    let (start, _) = name.unicode_truncate((width - tail).saturating_sub(1));
+    format!("{start}…{}", name.unicode_truncate_start(tail).0)
 }
 
 /// The title and the headings.

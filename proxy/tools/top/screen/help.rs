@@ -16,6 +16,7 @@ pub(super) fn help(sheet: &mut Sheet, full: &FullReport) {
     for (term, meaning) in own.into_iter().chain(legend()) {
         sheet.field(&term, meaning);
     }
+    sheet.field("a › b", "the client b of the user a");
     sheet.field(
         "!, ▲",
         "below a bar: messages over their limit, and the selected slot",

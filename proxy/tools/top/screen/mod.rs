@@ -85,7 +85,7 @@ impl Screen {
         let [state, tabs, filter, body, keys] = Layout::vertical(rows).areas(buffer.area);
         let age = now.duration_since(self.taken).unwrap_or_default();
         match self.is_old {
-            true => bars::no_answer(age).render(state, buffer),
+            true => bars::no_answer(&self.report, age).render(state, buffer),
             false => bars::state(&self.report, state.width).render(state, buffer),
         }
         bars::tabs(self.controls.view).render(tabs, buffer);
@@ -105,6 +105,7 @@ impl Screen {
             query,
             taken: self.taken,
             limit: exact_limit,
+            is_printed: false,
         };
         match overlay {
             Some(overlay) => views::draw_overlay(&scope, *view, overlay, cursor, body, buffer),

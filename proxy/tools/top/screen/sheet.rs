@@ -6,6 +6,7 @@ use ratatui::style::Stylize;
 use ratatui::text::{Line, Text};
 use ratatui::widgets::Widget;
 use unicode_truncate::UnicodeTruncateStr;
+use unicode_width::UnicodeWidthStr;
 
 use crate::tools::shared::text::{padded, printable};
 
@@ -44,6 +45,17 @@ impl Sheet {
                 .push(padded(&format!("{label} "), LABEL_WIDTH).cyan() + part.into());
             label = "";
         }
+    }
+
+    /// A value to copy, which is never broken into lines. Returns false and adds nothing if it is too wide.
+    pub(super) fn whole_field(&mut self, label: &str, value: &str) -> bool {
+        if LABEL_WIDTH + value.width() <= self.width {
+            self.field(label, value);
+        } else if value.width() <= self.width {
+            self.lines.push(label.to_owned().cyan().into());
+            self.text(value);
+        }
+        value.width() <= self.width
     }
 
     pub(super) fn height(&self) -> u16 {

@@ -15,7 +15,7 @@ use crate::tools::top::once::everything;
 /// A screen in a terminal of some size.
 pub(crate) struct Desk {
     screen: Screen,
-    size: (u16, u16),
+    pub(crate) size: (u16, u16),
     buffer: Buffer,
 }
 
@@ -143,7 +143,7 @@ fn the_overview_has_the_state_the_peak_what_needs_attention_and_who_is_busy_now(
             "limits enforced",
             "8 timeline",
             "All sent 600.5Ki/s, 51 msg/s",
-            "peak 4Mi/s, 10m ago, by search search-reindex",
+            "peak 4Mi/s (1m average), 10m ago, by search",
             "█",
             "─!",
             "sensor (several clients) 2 refused 20s up to 2Mi",
@@ -228,7 +228,10 @@ fn the_timeline_keeps_the_time_of_day_beside_long_names() {
 #[test]
 fn the_timeline_names_who_was_busy_in_each_slot() {
     let mut desk = Desk::new(shop());
-    desk.expect("8", &["> 20s", "camera Tür-1", "sensor sensor-0001", "─▲"]);
+    desk.expect(
+        "8",
+        &["> 20s", "camera › Tür-1", "sensor › sensor-0001", "─▲"],
+    );
     desk.expect(
         &"←".repeat(10),
         &[
@@ -242,10 +245,10 @@ fn the_timeline_names_who_was_busy_in_each_slot() {
         "\n",
         &[
             "SENT: 240Mi in 40 messages",
-            "search search-reindex: 4Mi/s, 0.7 msg/s, in shop, from 10.0.0.1",
+            "search › search-reindex: 4Mi/s, 0.7 msg/s, in shop, from 10.0.0.1",
         ],
     );
-    desk.expect("8dr", &["24h ago", "archive a", "!camera"]);
+    desk.expect("8dr", &["5h ago", "archive › a", "!camera"]);
 }
 
 #[test]
@@ -262,7 +265,7 @@ async fn steady_traffic_has_level_bars_in_a_young_slot() {
         site.send("u", "c", "t", seconds * 100);
         site.skip(seconds).await;
     }
-    Desk::new(site.report()).expect("", &["██ ██ ██", "! █ ", "peak 100"]);
+    Desk::new(site.report()).expect("", &["█████████ █████████ █████████ ─", "peak 100"]);
 }
 
 #[test]
@@ -335,7 +338,10 @@ fn the_details_of_a_client_explain_its_vanished_message() {
     let mut desk = Desk::new(shop());
     desk.expect(
         "/0777\n",
-        &["> sensor (several clients) 2 refused", "sensor sensor-0777"],
+        &[
+            "> sensor (several clients) 2 refused",
+            "sensor › sensor-0777",
+        ],
     );
     desk.expect(
         "↓\n",
@@ -345,10 +351,12 @@ fn the_details_of_a_client_explain_its_vanished_message() {
             "2Mi, 200% of the limit, 20s ago, to dump",
             "With MQTT 5.0 or AMQP 1.0",
             "may hold back",
-            "Sender sensor (several clients)",
-            "2 refused: 2Mi to dump",
             "PROBLEMS: none",
         ],
+    );
+    desk.expect(
+        "⇲",
+        &["Sender sensor (several clients)", "2 refused: 2Mi to dump"],
     );
     desk.expect("\x1b", &["Filter: 0777"]);
     desk.expect("/0001\n", &["!refused"]);

@@ -72,16 +72,7 @@ pub(super) fn draw(
     area: Rect,
     buffer: &mut Buffer,
 ) {
-    let mut listings = listings(scope, view);
-    if let (View::Overview, Some(attention)) = (view, listings.first_mut()) {
-        let all = attention.rows.len();
-        let most = usize::from(area.height / 5).max(1);
-        if all > most {
-            attention.title += &format!(" ({most} of {all}; press 2 for all)");
-            attention.rows.truncate(most);
-        }
-    }
-
+    let listings = listings(scope, view, usize::from(area.height / 5).max(1));
     let slot = match cursor.follow(&listings).map(|it| it.subject) {
         Some(Subject::Slot(slot)) => Some(slot),
         _ => None,
@@ -95,9 +86,10 @@ pub(super) fn draw(
         notes.text(&note);
     }
 
-    let chart_lines = match view == View::Overview || slot.is_some() {
-        true => chart::height(scope, area.height),
-        false => 0,
+    let chart_lines = match view {
+        View::Overview => chart::height(scope, area.height) + chart::busiest_height(scope),
+        _ if slot.is_some() => chart::height(scope, area.height),
+        _ => 0,
     };
     // Without rows, the notes are the answer, so they follow the titles.
     let for_tables = match cursor.is_on_row() {
@@ -135,7 +127,7 @@ pub(super) fn draw_overlay(
     let mut sheet = Sheet::new(area.width);
     match overlay.topic {
         OverlayKind::Help => help(&mut sheet, scope.full),
-        OverlayKind::Details => match cursor.find(&listings(scope, view)) {
+        OverlayKind::Details => match cursor.find(&listings(scope, view, usize::MAX)) {
             Some((_, row)) => details(&mut sheet, scope, row),
             None => sheet.text("This row is no longer listed."),
         },
@@ -144,10 +136,11 @@ pub(super) fn draw_overlay(
     sheet.draw(&mut overlay.first_line, area, buffer);
 }
 
-fn listings<'a>(scope: &TableScope<'a>, view: View) -> Vec<Listing<'a>> {
+/// The overview has up to `most_attention` entries that need attention.
+fn listings<'a>(scope: &TableScope<'a>, view: View, most_attention: usize) -> Vec<Listing<'a>> {
     match view {
         View::Overview => {
-            let mut all = vec![problems::attention(scope)];
+            let mut all = vec![problems::current_attention(scope, most_attention)];
             // A search for a client id must not end at the figures of its user.
             let lists_users = scope.full.has_users && !scope.filter.names_only_clients();
             all.push(if lists_users {
@@ -180,7 +173,11 @@ fn notes(scope: &TableScope<'_>, view: View, cursor: &Cursor) -> Vec<String> {
     match view {
         View::Timeline if full.timeline.is_none() => Vec::new(),
         _ if !cursor.is_on_row() && !scope.filter.is_empty() => {
-            let has_rows = |view| listings(scope, view).iter().any(|it| !it.rows.is_empty());
+            let has_rows = |view| {
+                listings(scope, view, usize::MAX)
+                    .iter()
+                    .any(|it| !it.rows.is_empty())
+            };
             let others = VIEWS.iter().filter(|(view, ..)| has_rows(*view));
             let others = Vec::from_iter(others.map(|(_, keys, name)| format!("{keys:.1} {name}")));
             let mut notes = scope.no_match();

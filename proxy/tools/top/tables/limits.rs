@@ -155,7 +155,13 @@ pub(crate) fn other_limits<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             let messages = scope
                 .filter
                 .over_other_limit(client, scope.query.direction, position);
-            (messages > 0).then(|| format!("{} ({})", client.name, count(messages)))
+            // The name is that of a user, or of its only client with such messages.
+            let mut rows = full.by_user.iter().chain(&full.by_client);
+            let user = rows
+                .find(|row| row.name == client.name)
+                .and_then(|row| row.user.as_deref());
+            let name = scope.separated(&client.name, user);
+            (messages > 0).then(|| format!("{name} ({})", count(messages)))
         }));
         let refused = |span: Span| {
             let covered = *span.of(&full.report.covered_seconds);

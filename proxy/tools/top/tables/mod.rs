@@ -21,7 +21,7 @@ use crate::tools::report::timeline::SlotReport;
 use crate::tools::report::{
     AddressReport, ClientName, FullReport, GroupReport, MessageReport, RuleReport,
 };
-use crate::tools::shared::text::{Heading, age, bytes, count, notable_age, printable};
+use crate::tools::shared::text::{AFTER_USER, Heading, age, bytes, count, notable_age, printable};
 
 #[derive(Debug, Default)]
 pub(crate) struct Listing<'a> {
@@ -128,6 +128,8 @@ pub(crate) struct TableScope<'a> {
     pub(super) taken: SystemTime,
     /// Writes a limit. `--once` has no decimal units.
     pub(super) limit: fn(u64) -> String,
+    /// Whether the rows are for `--once`, whose names scripts read.
+    pub(super) is_printed: bool,
 }
 
 impl TableScope<'_> {
@@ -206,8 +208,25 @@ impl TableScope<'_> {
 
     fn name(&self, client: &ClientName) -> String {
         match client.user {
-            Some(_) => client.name.clone(),
+            Some(_) => self.separated(&client.name, client.user.as_deref()),
             None => self.anonymous(&client.name),
+        }
+    }
+
+    /// The name of a user or a client, in which a screen shows where the user ends.
+    pub(super) fn separated(&self, name: &str, user: Option<&str>) -> String {
+        let id = user.and_then(|user| name.strip_prefix(user)?.strip_prefix(' '));
+        match user.zip(id) {
+            Some((user, id)) if !self.is_printed => format!("{user}{AFTER_USER}{id}"),
+            _ => name.to_owned(),
+        }
+    }
+
+    /// The name in a row of users or clients.
+    pub(super) fn row_name(&self, row: &GroupReport) -> String {
+        match row.is_anonymous {
+            true => self.anonymous(&row.name),
+            false => self.separated(&row.name, row.user.as_deref()),
         }
     }
 

@@ -10,6 +10,29 @@ use crate::tools::shared::text::{age, bytes, count, with_backlog, with_hint, wit
 use crate::tools::top::headings::*;
 use crate::tools::top::query::Span;
 
+/// The entries of [`attention`] that have not ended, as many as fit the overview.
+pub(crate) fn current_attention<'a>(scope: &TableScope<'a>, most: usize) -> Listing<'a> {
+    let mut listing = attention(scope);
+    let all = listing.rows.len();
+    listing.rows.retain(
+        |row| !matches!(row.subject, Subject::Attention(it) if it.recency == Recency::Ended),
+    );
+    let current = listing.rows.len();
+    listing.rows.truncate(most);
+
+    let mut entries = scope.full.attention.iter().filter(|it| !it.is_duplicate);
+    if all > 0 && entries.all(|it| it.recency == Recency::Ended) {
+        "Nothing needs attention now".clone_into(&mut listing.title);
+    }
+    let cut = (current > most).then(|| format!("{most} of {current}"));
+    let earlier = (all > current).then(|| format!("{} earlier", all - current));
+    let omitted = Vec::from_iter(cut.into_iter().chain(earlier));
+    if !omitted.is_empty() {
+        listing.title += &format!(" ({}; press 2 for all)", omitted.join(", and "));
+    }
+    listing
+}
+
 pub(crate) fn attention<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     let all = &scope.full.attention;
     let rows = Vec::from_iter(scope.filter.attention(all).into_iter().map(|entry| {
@@ -81,7 +104,7 @@ pub(crate) fn problems<'a>(scope: &TableScope<'a>) -> Listing<'a> {
 
     let rows = kept.map(|problem| {
         let mut cells = vec![
-            (CLIENT, client_names(problem)),
+            (CLIENT, client_names(scope, problem)),
             (PROBLEM, problem.kind.clone()),
             (DETAIL, problem_detail(problem)),
             (COUNT, count(problem.count)),
@@ -132,7 +155,7 @@ pub(crate) fn problems<'a>(scope: &TableScope<'a>) -> Listing<'a> {
 }
 
 /// The user, the client id and the IP address of a problem, or else their numbers.
-pub(crate) fn client_names(problem: &ProblemReport) -> String {
+pub(crate) fn client_names(scope: &TableScope<'_>, problem: &ProblemReport) -> String {
     if let Some(who) = &problem.who {
         return who.clone();
     }
@@ -140,12 +163,18 @@ pub(crate) fn client_names(problem: &ProblemReport) -> String {
     // The text of a refused login has its claimed name already.
     let claimed = problem.rule.as_ref().and(problem.claimed_name.as_ref());
     let user = problem.client.as_ref().or(claimed).cloned();
-    let id = problem.id().map(|id| match problem.earlier_clients[..] {
-        [] => id.clone(),
-        _ => format!("{id} (several ids)"),
-    });
+    let sole_id = problem.sole_id.as_ref().filter(|_| !scope.is_printed);
+    let id = problem
+        .id()
+        .or(sole_id)
+        .map(|id| match problem.earlier_clients[..] {
+            [] => id.clone(),
+            _ => format!("{id} (several ids)"),
+        });
+    let name = Vec::from_iter(user.iter().chain(&id).map(String::as_str)).join(" ");
+    let name = Some(scope.separated(&name, user.as_deref())).filter(|name| !name.is_empty());
     let peer = problem.peer.map(|peer| peer.to_string());
-    Vec::from_iter([user, id, peer].into_iter().flatten()).join(" ")
+    Vec::from_iter(name.into_iter().chain(peer)).join(" ")
 }
 
 pub(crate) fn problem_detail(problem: &ProblemReport) -> String {

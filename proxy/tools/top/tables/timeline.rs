@@ -30,7 +30,7 @@ pub(crate) fn slots<'a>(scope: &TableScope<'a>) -> Listing<'a> {
         let (total, lists) = slot.way(query.direction);
         let [users, clients] = scope.filter.busy(lists);
         let forwarded = slot.forwarded(query.direction);
-        let most = |measure| leader(lists, &users, &clients, measure).unwrap_or_default();
+        let most = |measure| leader(scope, lists, &users, &clients, measure).unwrap_or_default();
         let mut cells = vec![
             (AGO, ago(slot)),
             (UTC, clock(scope, slot)),
@@ -113,7 +113,7 @@ pub(crate) fn busiest<'a>(scope: &TableScope<'a>, slot: &SlotReport) -> Vec<List
             let bytes = format!("{bound}{}", byte_rate(slot.rate(party.bytes)));
             let messages = format!("{bound}{}", message_rate(slot.rate(party.messages)));
             let mut cells = vec![
-                (heading, party.name.clone()),
+                (heading, scope.separated(&party.name, party.user.as_deref())),
                 (BYTE_RATE, bytes),
                 (MESSAGE_RATE, messages.replace("≥<0.1", ">0")),
             ];
@@ -139,6 +139,7 @@ pub(crate) fn busiest<'a>(scope: &TableScope<'a>, slot: &SlotReport) -> Vec<List
 /// The busiest user, or its client if that has caused most of the user's load.
 /// The name has a mark if the unattributed messages could hide a busier one.
 pub(crate) fn leader(
+    scope: &TableScope<'_>,
     lists: &BusyLists,
     users: &[&BusyReport],
     clients: &[&BusyReport],
@@ -165,9 +166,10 @@ pub(crate) fn leader(
     } else {
         lists.unattributed_to_users
     };
+    let name = scope.separated(&leader.name, leader.user.as_deref());
     Some(match measure.of(unknown) > load(leader) {
-        true => format!("{} (?)", leader.name),
-        false => leader.name.clone(),
+        true => format!("{name} (?)"),
+        false => name,
     })
 }
 

@@ -156,11 +156,6 @@ fn group<'a>(
         Sort::Share => percent.unwrap_or(0),
     };
 
-    let name = if group.is_anonymous {
-        scope.anonymous(&group.name)
-    } else {
-        group.name.clone()
-    };
     let largest = dated(way.largest, way.largest_age_seconds);
 
     let marked = |figure: String| format!("{}{figure}", bound(*span.of(&group.is_lower_bound)));
@@ -169,7 +164,7 @@ fn group<'a>(
         .map(|logins| format!("{}{}", bound(group.logins_is_lower_bound), count(logins)));
     let peak = per_second.map_or("-".into(), |most| marked(count(most)));
     let mut cells = vec![
-        (heading, name),
+        (heading, scope.row_name(group)),
         (PROTOCOL, group.protocol.clone()),
         (CONNECTIONS, group.connections.map_or("-".into(), count)),
         (LOGINS, logins.unwrap_or("-".into())),
@@ -199,7 +194,7 @@ fn group<'a>(
         let key = (&group.name, group.vhosts.first());
         Row::new(key, Subject::User(group), tone, cells)
     } else {
-        let key = (&group.name, &group.user, &group.vhosts);
+        let key = (&group.name, &group.user, &group.client, &group.vhosts);
         Row::new(key, Subject::Client(group), tone, cells)
     };
 
