@@ -23,8 +23,6 @@ pub(in crate::relay) struct ReadAhead {
     loan: Loan,
     /// The start of the first frame that was not looked at. It may be beyond the bytes.
     scanned: usize,
-    /// The end of the last cancel that still waits, or 0; `cancel_end <= scanned`.
-    cancel_end: usize,
 }
 
 /// What reading ahead has found.
@@ -34,7 +32,8 @@ pub(in crate::relay) struct AheadFindings {
     pub(in crate::relay) has_overtaken: bool,
     /// Whether the client has closed its connection, by its protocol or its socket.
     pub(in crate::relay) has_left: bool,
-    /// Whether the cancel of a consumer waits behind the messages.
+    /// Whether the new frames include the cancel of a consumer. It is reported only once, so a cancel that may not pass
+    /// now waits for its whole backlog. Passing later would add so much debt that the logins of other clients are held.
     pub(in crate::relay) has_cancelled: bool,
     pub(in crate::relay) is_full: bool,
     /// All bytes that wait.
@@ -55,7 +54,6 @@ impl ReadAhead {
     pub(in crate::relay) fn consume(&mut self, len: usize) {
         self.buffer.consume(len);
         self.scanned = self.scanned.saturating_sub(len);
-        self.cancel_end = self.cancel_end.saturating_sub(len);
         if self.buffer.capacity() > MIN_CAPACITY.max(4 * self.buffer.len()) {
             self.resize(2 * self.buffer.len());
         }
@@ -106,22 +104,19 @@ impl ReadAhead {
         let mut at = self.scanned;
         let mut frames = Vec::new();
         let mut has_left = false;
-        let mut overtaken = 0;
+        let mut has_cancelled = false;
 
         while let Some(rest) = bytes.get(at..)
             && let Outline::Frame(len, role) = gate.outline(rest)
             && let Some((_, kind)) = gate.frame_kind(rest)
         {
             has_left |= kind == FrameKind::Close;
-            if kind == FrameKind::Cancel {
-                self.cancel_end = at + len - overtaken;
-            }
+            has_cancelled |= kind == FrameKind::Cancel;
             if role == FrameRole::Overtakes {
                 if len > rest.len() || frames.len() == MAX_OVERTAKING {
                     break;
                 }
                 frames.push(at..at + len);
-                overtaken += len;
             }
             at += len;
         }
@@ -132,7 +127,7 @@ impl ReadAhead {
         AheadFindings {
             has_overtaken: !frames.is_empty(),
             has_left,
-            has_cancelled: self.cancel_end > 0,
+            has_cancelled,
             is_full: self.room() == 0,
             bytes: self.buffer.len(),
         }

@@ -228,35 +228,27 @@ async fn the_first_cancel_of_a_worker_does_not_wait_for_the_cancels_of_others() 
     assert_eq!(start.elapsed(), Duration::ZERO);
 }
 
-/// The first cancel leaves 65 s of debt, and a further one is permitted at 50 s.
+/// The neighbour has the worker's names and address, so the worker's debt would hold its logins.
 #[tokio::test(start_paused = true)]
-async fn a_cancel_that_has_to_wait_passes_as_soon_as_the_rule_permits_it() {
+async fn a_worker_that_cancels_behind_its_results_waits_itself_and_holds_no_neighbour() {
     let shared = with_rules(RATE);
     let mut worker = amqp_worker(&shared).await;
-    let start = Instant::now();
-    publish_and_cancel(&mut worker, 660).await;
-    publish_and_cancel(&mut worker, 3_000).await;
-    let waited = start.elapsed();
-    assert!((15 * SECOND..=16 * SECOND).contains(&waited), "{waited:?}");
-}
+    let jobs = tokio::spawn(async move {
+        for _ in 0..12 {
+            let start = Instant::now();
+            publish_and_cancel(&mut worker, 300).await;
+            // Its own 30 s, and at most two minutes of debt.
+            assert!(start.elapsed() <= 150 * SECOND);
+        }
+    });
 
-/// The cancels of another worker leave 55 s of debt, so no cancel is permitted in the first 5 s.
-#[tokio::test(start_paused = true)]
-async fn a_cancel_that_has_passed_at_the_rate_releases_no_later_messages() {
-    let shared = with_rules(RATE);
-    let (mut worker, mut other) = (amqp_worker(&shared).await, amqp_worker(&shared).await);
-    publish_and_cancel(&mut worker, 11).await;
-    publish_and_cancel(&mut other, 550).await;
-
-    // The heartbeats overtake, which moves the cancel forward.
-    let (message, heartbeats) = (amqp091::published(10), amqp091::heartbeat().repeat(500));
-    let (cancel, later) = (amqp091::cancel(1, "c", false), message.repeat(200));
-    let sent = [&message[..], &heartbeats, &cancel, &later].concat();
-    let start = Instant::now();
-    worker.bench.client.write_all(&sent).await.unwrap();
-    let arrived = [heartbeats, message, cancel, later].concat();
-    expect(&mut worker.broker, &arrived).await;
-    assert_eq!(start.elapsed().as_secs(), 20);
+    while !jobs.is_finished() {
+        sleep(5 * SECOND).await;
+        let login = Instant::now();
+        amqp_worker(&shared).await;
+        assert_eq!(login.elapsed(), Duration::ZERO);
+    }
+    jobs.await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
