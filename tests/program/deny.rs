@@ -5,11 +5,9 @@ use serde_json::Value;
 use crate::quotas::{counts, messages, named, with_file};
 use crate::support::mqtt::{Connect, PINGREQ, Version};
 use crate::support::{
-    Conversation, From, PROTOCOLS, Peer, amqp10, amqp091, expect_quiet, field, greeting_as,
-    message, pass, program,
+    Conversation, From, PROTOCOLS, Peer, amqp10, amqp091, expect_quiet, field, greeting,
+    greeting_as, message, pass, program,
 };
-
-const AMQP10_CLOSE: u8 = 0x18;
 
 /// The rule for the client of `support::greeting`.
 fn rule(protocol: &str) -> &'static str {
@@ -57,7 +55,7 @@ fn a_reload_ends_a_denied_connection_and_drops_its_backlog() {
                 amqp091::Frame::expect(&mut broker, amqp091::CLOSE);
                 broker.send(amqp091::close_ok());
             }
-            _ => drop(amqp10::Frame::read_until(&mut broker, AMQP10_CLOSE)),
+            _ => drop(amqp10::Frame::read_until(&mut broker, amqp10::CLOSE)),
         }
         broker.end();
         client.expect_gone("no further frame");
@@ -178,6 +176,21 @@ fn a_lifted_denial_admits_as_many_logins_as_max_connections_has_room_for() {
     broker.expect(Connect::new(Version::V5, "first").encode(), "the login");
     reload(&conversation, "--deny client:rogue");
     clients[1].expect_gone("the end of the login without room");
+    let line = conversation.sidecar.nth_line("connection closed", 1);
+    assert_eq!(field(&line, "reason"), "too-many-connections");
+}
+
+/// Only RabbitMQ's answer shows that the rule matches.
+#[test]
+fn a_login_that_is_denied_after_the_broker_has_accepted_it_leaves_room_for_others() {
+    let flags = ["--connect-timeout=1h", "--max-connections=1"];
+    let (conversation, _reload) = with_file("--deny vhost:/,client:c", &flags);
+    let mut steps = greeting("amqp10");
+    steps.truncate(3);
+    let (_client, mut broker) = conversation.play(&steps);
+    broker.as_mut().unwrap().send(amqp10::open_of("RabbitMQ"));
+    counts(&conversation, "denied", 1);
+    conversation.client(Version::V5, "neighbour");
 }
 
 /// A login of more than 4 KiB needs one of 64 large buffers until the broker has accepted it.

@@ -13,7 +13,7 @@ pub enum RelayEvent {
     ReadAheadFull,
     /// The frame with the client's names is held back.
     ClientHeld,
-    /// The broker has closed or broken its connection. Only a connection under a rule about whole clients reports this.
+    /// The broker has closed or broken its connection. Before its answer to a login, that is a refusal.
     BrokerLeft,
     /// The connection has ended in this way.
     Ended(Ending),

@@ -142,6 +142,11 @@ pub trait RelayGate: Send {
         None
     }
 
+    /// The frame with which a client only shows that it is alive; none if the gate reads no frames.
+    fn ping(&self) -> Option<&'static [u8]> {
+        None
+    }
+
     /// The client's allowed messages that no meter has counted, because their last byte has not arrived. A rate
     /// charges them all the same, even if they are given up.
     fn uncounted(&self) -> u64 {
@@ -157,6 +162,11 @@ pub trait RelayGate: Send {
     /// The rule of `--deny` that matches the client, once its names are known or its login has failed. That holds in a dry run too.
     fn denial(&self) -> Option<Arc<str>> {
         None
+    }
+
+    /// Whether a rule of `--deny` would match the client in its [`QuotaNames::later_vhost`].
+    fn is_denied_in_later_vhost(&self) -> bool {
+        false
     }
 
     /// Ends the connection of a client whose login has been forwarded, because of this rule. No further message passes.

@@ -192,6 +192,12 @@ impl Guard {
             .denial(&self.settings.policy, self.grammar.addresses)
     }
 
+    /// See [`RelayGate::is_denied_in_later_vhost`](crate::contract::RelayGate::is_denied_in_later_vhost).
+    pub(crate) fn is_denied_in_later_vhost(&self) -> bool {
+        self.names
+            .is_denied_in_later_vhost(&self.settings.policy, self.grammar.addresses)
+    }
+
     /// The subject of the client's certificate.
     pub(crate) fn subject(&self) -> Option<&str> {
         self.names.subject.as_deref()

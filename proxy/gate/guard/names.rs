@@ -196,6 +196,15 @@ impl Names {
         policy.deny(&names)
     }
 
+    /// Whether a rule would deny the client once RabbitMQ has moved it. That rule is not marked as applied.
+    pub(super) fn is_denied_in_later_vhost(&self, policy: &Policy, syntax: AddressSyntax) -> bool {
+        let mut names = self.all(syntax);
+        for who in names.others.iter_mut().chain([&mut names.own]) {
+            who.vhost = self.later_vhost().or(who.vhost);
+        }
+        policy.denying_rule(&names).is_some()
+    }
+
     /// The names with the user that a token has left unproven; none if there is no such user.
     pub(super) fn unproven(&self) -> Option<Identity<'_>> {
         let subject = self.token.as_ref()?.subject.as_deref();

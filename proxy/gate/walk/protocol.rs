@@ -7,6 +7,8 @@ use crate::guard::Breach;
 
 /// A protocol's part in rates and connection limits.
 pub(crate) trait PacedHandler {
+    const PING: &'static [u8];
+
     /// Called only while the walker is between two decisions.
     fn outline(&self, input: &[u8]) -> Outline;
 

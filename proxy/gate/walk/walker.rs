@@ -179,6 +179,10 @@ impl<P: FrameHandler> RelayGate for P {
         PacedHandler::frame_kind(self, input)
     }
 
+    fn ping(&self) -> Option<&'static [u8]> {
+        Some(P::PING)
+    }
+
     fn uncounted(&self) -> u64 {
         self.stream(Side::Client).unfinished.len()
     }
@@ -189,6 +193,10 @@ impl<P: FrameHandler> RelayGate for P {
 
     fn denial(&self) -> Option<Arc<str>> {
         self.guard().denial()
+    }
+
+    fn is_denied_in_later_vhost(&self) -> bool {
+        self.guard().is_denied_in_later_vhost()
     }
 
     fn deny_client(&mut self, rule: &str, ending: Ending) {

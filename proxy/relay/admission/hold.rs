@@ -8,6 +8,7 @@ use gate::policy::Mode;
 use gate::{Ending, Reason};
 use tokio::time::Instant;
 
+use crate::relay::closing::RelayEnding;
 use crate::relay::record::ConnectionRecord;
 use crate::services::quotas::{Leniency, NoPlace, OpenDebt};
 use crate::services::telemetry::{QuotaEvent, Restraint};
@@ -123,11 +124,12 @@ impl Obstacle {
     }
 
     /// How it ends a connection. Only a connection limit is cured by more connections.
-    pub(super) fn ending(&self) -> Ending {
-        Ending::ours(match self.cause {
-            HoldCause::NoPlace(_) => Reason::TooManyConnections,
-            HoldCause::Debt(_) | HoldCause::Denied => Reason::Closed,
-        })
+    pub(super) fn ending(&self) -> RelayEnding {
+        match self.cause {
+            HoldCause::NoPlace(_) => Ending::ours(Reason::TooManyConnections).into(),
+            HoldCause::Debt(_) => RelayEnding::InDebt,
+            HoldCause::Denied => RelayEnding::Denied,
+        }
     }
 
     pub(super) fn report(

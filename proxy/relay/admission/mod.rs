@@ -3,6 +3,7 @@
 //! A client asks twice, because its names mean little until the broker has accepted them. With its names it only claims
 //! its places. Once it is accepted it takes them, and gets a pacer for its rates. While a request fails, the client is
 //! *held*: none of its further frames reaches the broker, and in the first request not even the one with its names.
+//! In the second request, the broker's answer waits too, so that the client gets neither credit nor a message.
 //!
 //! An AMQP client sends its password before its last names. If the broker refuses that password, a denied client waits
 //! for the refusal instead. Holding the password itself would make libraries take a denial for a wrong one, and give up.
@@ -20,18 +21,19 @@
 mod hold;
 mod request;
 
+use std::sync::Arc;
 use std::task::Context;
 
-use gate::contract::{FrameRole, Outline, Standing};
+use gate::contract::{Ceiling, FrameRole, Outline, Standing};
 use gate::internal::{RelayEvent, RelayGate, denials};
 use gate::policy::{Mode, Policy};
-use gate::{Ending, PerSide, Side, Step};
+use gate::{Ending, PerSide, Reason, Side, Step};
 use tokio::time::Instant;
 
 use self::hold::Hold;
 pub(super) use self::hold::Obstacle;
 use self::request::{Grant, Request};
-use super::closing::{ClosingEvent, DENIED, StreamState};
+use super::closing::{ClosingEvent, DRAINED, RelayEnding, StreamState};
 use super::forwarder::GateInput;
 use super::pump::parts::ConnectionParts;
 use super::quota::Pacer;
@@ -47,7 +49,7 @@ pub(super) struct Admission {
     state: AdmissionState,
     /// One for each connection limit that applies to the client.
     places: Vec<Place>,
-    /// The steps that wait for a request: the client's with its names, and the broker's with its refusal.
+    /// The steps that wait for a request: the client's with its names, and the broker's with its answer.
     kept: PerSide<Option<KeptStep>>,
     /// Whether a dry run has reported a rule of `--deny`.
     has_reported_denial: bool,
@@ -63,21 +65,29 @@ pub(super) struct Admission {
 ///              +--------> Rejected <--------+   after --connect-timeout
 ///
 /// Unnamed <--the broker refuses a denied login, or that denial is lifted--> Held
+/// Held --its denial is lifted, but --max-connections is reached--> TurnedAway
 /// Unnamed, Claimed or Admitted --new rules deny it--> Expelled
 /// ```
 #[derive(Debug, Default)]
 enum AdmissionState {
     #[default]
     Unnamed,
-    Claimed {
-        /// Whether a rate will apply. Its messages then wait for the broker's answer, because they could not be
-        /// charged before it, and each new connection would bring free ones.
-        expects_rates: bool,
-    },
+    Claimed(Deferred),
     Admitted,
     Held(Hold),
     Rejected(Obstacle),
+    TurnedAway,
     Expelled(Obstacle),
+}
+
+/// The client's frames that wait for the broker's answer to its login.
+#[derive(Clone, Copy, Debug)]
+enum Deferred {
+    Nothing,
+    /// A rate will apply. It cannot charge messages before that answer, and each new connection would bring free ones.
+    Messages,
+    /// The answer may lead to a hold. A consumer that has attached by then would take messages from its queue.
+    Everything,
 }
 
 /// A step that the gate has taken, and that the forwarder has not begun.
@@ -119,12 +129,12 @@ impl Admission {
 
         let admission = admission.get_or_insert_default();
         match (&admission.state, denial.filter(|_| is_enforced(policy))) {
-            (AdmissionState::Rejected(_) | AdmissionState::Expelled(_), _) => {}
-            // A denied login has not counted for `--max-connections`. Its library tries again.
+            (AdmissionState::Rejected(_) | AdmissionState::TurnedAway, _) => {}
+            (AdmissionState::Expelled(_), _) => {}
             (AdmissionState::Held(hold), None)
                 if hold.obstacle().is_denial() && parts.shared.is_full() =>
             {
-                parts.handle(ClosingEvent::HandshakeFailed(DENIED));
+                admission.turn_away(parts, record);
             }
             // A held client gets the new rules with its next request.
             (AdmissionState::Held(_), _) => {}
@@ -158,9 +168,14 @@ impl Admission {
         }
 
         match &self.state {
-            AdmissionState::Held(hold) if is_ending || hold.is_over() => {
+            // Unless the connection has ended for a reason of its own, this is the shutdown.
+            AdmissionState::Held(hold) if is_ending => {
+                self.reject(hold.obstacle().clone(), DRAINED.into(), parts)
+            }
+            AdmissionState::Held(hold) if hold.is_over() => {
                 let obstacle = hold.expire(record, parts.gate);
-                self.reject(obstacle, parts.gate)
+                let ending = obstacle.ending();
+                self.reject(obstacle, ending, parts)
             }
             _ => consequence,
         }
@@ -192,14 +207,8 @@ impl Admission {
         }
 
         // The next frame may hold the names, and nothing may pass behind those. So the gate gets one frame at a time.
-        let expects_rates = matches!(
-            self.state,
-            AdmissionState::Claimed {
-                expects_rates: true
-            }
-        );
         match gate.outline(input) {
-            Outline::Frame(_, FrameRole::Message) if expects_rates => GateInput::Await,
+            Outline::Frame(_, role) if self.defers(role) => GateInput::Await,
             Outline::Frame(len, _) | Outline::Part(len) => GateInput::Bytes(len),
         }
     }
@@ -226,13 +235,8 @@ impl Admission {
     /// Whether the end of a side has to stay unnoticed for now. A broker leaves after its refusal, or in its place, and
     /// that must not shorten the wait of a denied client.
     #[cold]
-    pub(super) fn hides_end(admission: Option<&Self>, of: Side, gate: &mut dyn RelayGate) -> bool {
-        admission
-            .filter(|_| of == Side::Broker)
-            .is_some_and(|admission| {
-                gate.handle_event(RelayEvent::BrokerLeft);
-                admission.stops(of, gate)
-            })
+    pub(super) fn hides_end(&self, of: Side, gate: &dyn RelayGate) -> bool {
+        of == Side::Broker && self.is_refused_and_denied(gate)
     }
 
     /// When a held client asks again.
@@ -280,16 +284,37 @@ impl Admission {
     /// Whether the client makes no further request.
     #[inline]
     fn is_decided(&self) -> bool {
-        use AdmissionState::{Admitted, Expelled, Rejected};
-        matches!(self.state, Admitted | Rejected(_) | Expelled(_))
+        use AdmissionState::{Admitted, Expelled, Rejected, TurnedAway};
+        matches!(
+            self.state,
+            Admitted | Rejected(_) | TurnedAway | Expelled(_)
+        )
+    }
+
+    /// Whether a frame of the client waits for the broker's answer to its login.
+    fn defers(&self, role: FrameRole) -> bool {
+        match self.state {
+            AdmissionState::Claimed(Deferred::Everything) => true,
+            AdmissionState::Claimed(Deferred::Messages) => role == FrameRole::Message,
+            _ => false,
+        }
     }
 
     /// Whether the stream of a side has to wait for [`Admission::advance`].
     fn stops(&self, from: Side, gate: &dyn RelayGate) -> bool {
         match from {
             Side::Client => self.is_due(gate),
-            Side::Broker => self.is_refused_and_denied(gate),
+            Side::Broker => self.is_refused_and_denied(gate) || self.is_accepted_and_due(gate),
         }
+    }
+
+    /// Whether the broker has accepted a login for which the second request has not succeeded.
+    fn is_accepted_and_due(&self, gate: &dyn RelayGate) -> bool {
+        let info = gate.info();
+        // An AMQP 1.0 broker sends its open even with a refusal, and may send it before it has the client's names.
+        let is_accepted =
+            info.standing == Standing::Accepted && !info.is_refused && !self.holds_names();
+        is_accepted && self.is_due(gate)
     }
 
     /// Whether the client has come further than it has been admitted.
@@ -299,7 +324,7 @@ impl Admission {
             AdmissionState::Unnamed => {
                 gate.info().standing > Standing::Unnamed || self.is_refused_and_denied(gate)
             }
-            AdmissionState::Claimed { .. } => gate.info().standing > Standing::Claimed,
+            AdmissionState::Claimed(_) => gate.info().standing > Standing::Claimed,
             AdmissionState::Held(_) => true,
             _ => false,
         }
@@ -410,11 +435,15 @@ impl Admission {
         policy: &Policy,
         parts: &mut ConnectionParts<'_, S>,
     ) {
+        let deferred = match (grant.awaits_vhost, grant.has_rates) {
+            _ if !is_enforced(policy) => Deferred::Nothing,
+            (true, _) => Deferred::Everything,
+            (false, true) => Deferred::Messages,
+            (false, false) => Deferred::Nothing,
+        };
         self.state = match parts.gate.info().standing {
             Standing::Unnamed => AdmissionState::Unnamed,
-            Standing::Claimed => AdmissionState::Claimed {
-                expects_rates: grant.has_rates && is_enforced(policy),
-            },
+            Standing::Claimed => AdmissionState::Claimed(deferred),
             Standing::Accepted => AdmissionState::Admitted,
         };
         // The old places are freed only now, so that no other client can take them in between.
@@ -424,16 +453,41 @@ impl Admission {
         Pacer::set_rates(pacer, grant.rates, policy.mode(), parts.shared);
     }
 
-    /// Ends the connection after its hold has expired.
-    fn reject(&mut self, obstacle: Obstacle, gate: &mut dyn RelayGate) -> Consequence {
-        let consequence = match self.kept.client.take() {
-            // The client gets the broker's own refusal, and the connection ends as it would directly.
-            None if gate.info().is_refused => Consequence::RunAgain,
-            _ if gate.reject_client(&obstacle.rule, obstacle.ending()) => Consequence::RunAgain,
-            _ => Consequence::End(obstacle.ending()),
-        };
+    /// Ends the connection of a held client.
+    fn reject<S: Socket>(
+        &mut self,
+        obstacle: Obstacle,
+        ending: RelayEnding,
+        parts: &mut ConnectionParts<'_, S>,
+    ) -> Consequence {
+        let rule = Arc::clone(&obstacle.rule);
         self.state = AdmissionState::Rejected(obstacle);
-        consequence
+
+        // The client gets the broker's own refusal, and the connection ends as it would directly.
+        if self.kept.client.take().is_none() && parts.gate.info().is_refused {
+            return Consequence::RunAgain;
+        }
+
+        parts.handle(ClosingEvent::AdmissionEnds(ending));
+        match parts.gate.reject_client(&rule, ending.label()) {
+            true => Consequence::RunAgain,
+            false => Consequence::End(ending.label()),
+        }
+    }
+
+    /// Closes a login whose denial is lifted, like any new client beyond `--max-connections`. While it was denied, it
+    /// did not count for that flag. Its library tries again.
+    fn turn_away<S: Socket>(
+        &mut self,
+        parts: &mut ConnectionParts<'_, S>,
+        record: &ConnectionRecord,
+    ) {
+        let ceiling = Ceiling::new("--max-connections", parts.shared.flags.max_connections);
+        record.exceeded(Some(ceiling), Some(parts.gate));
+        parts.handle(ClosingEvent::HandshakeFailed(Ending::ours(
+            Reason::TooManyConnections,
+        )));
+        self.state = AdmissionState::TurnedAway;
     }
 
     /// Ends the connection of a client that a reload has denied. Its waiting messages are dropped.
@@ -448,8 +502,10 @@ impl Admission {
             return;
         }
 
-        parts.gate.deny_client(&denial.rule, DENIED);
-        parts.handle(ClosingEvent::GateEnds(DENIED));
+        let ending = denial.ending();
+        parts.handle(ClosingEvent::AdmissionEnds(ending));
+        parts.gate.deny_client(&denial.rule, ending.label());
+        parts.handle(ClosingEvent::GateEnds(ending.label()));
         denial.report(Restraint::Denied, record, parts.gate);
         self.places = Vec::new();
         self.state = AdmissionState::Expelled(denial);

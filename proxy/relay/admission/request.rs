@@ -32,6 +32,8 @@ pub(super) struct Grant {
     pub(super) rates: Vec<Rate>,
     /// Whether a rate applies to the client, or will once the broker has accepted it.
     pub(super) has_rates: bool,
+    /// Whether the broker's answer may move the client to a vhost in which it is denied, or needs another place.
+    pub(super) awaits_vhost: bool,
     /// A connection limit that an accepted client exceeds, because the request was lenient.
     pub(super) exceeded: Option<Arc<str>>,
 }
@@ -54,6 +56,8 @@ impl Request<'_> {
         if self.is_login && self.leniency != Leniency::Always {
             self.check_debts()?;
         }
+
+        grant.awaits_vhost = self.may_be_held_in_later_vhost(&shares);
 
         // A client whose new connection replaces its old one needs only one place for both.
         let holder = self.usage.holder(&names).unwrap_or(self.connection());
@@ -113,6 +117,23 @@ impl Request<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Whether RabbitMQ's vhost has a denial or a connection limit for the client that is not among its `shares` now.
+    fn may_be_held_in_later_vhost(&self, shares: &[(&Quota, u64)]) -> bool {
+        let mut names = self.names();
+        // The first client of a broker cannot know whether that is RabbitMQ.
+        if names.later_vhost.is_none() || self.record.awaits_other_broker() {
+            return false;
+        }
+
+        names.foresee_rabbitmq();
+        let later = self.usage.shares(self.policy, &names);
+        let needs_place = |share: &(&Quota, u64)| {
+            let (quota, _) = share;
+            quota.kind == QuotaKind::Connections && !shares.contains(share)
+        };
+        later.iter().any(needs_place) || self.gate.is_denied_in_later_vhost()
     }
 
     /// Reports if all clients under a default come from the address of this one.

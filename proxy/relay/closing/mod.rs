@@ -10,6 +10,7 @@
 //! The pump and the forwarders report [events](ClosingEvent), and the pump returns when [`Closing::is_over`].
 
 mod dismissal;
+mod ending;
 mod linger;
 
 use gate::contract::Ceiling;
@@ -18,6 +19,7 @@ use gate::{Ending, PerSide, Phase, Reason, Side};
 use tokio::time::Instant;
 
 use self::dismissal::EndCause;
+pub(super) use self::ending::RelayEnding;
 use self::linger::{Linger, Look};
 pub(super) use self::linger::{LingerStep, SocketView, TurnFacts};
 
@@ -26,7 +28,7 @@ pub(super) use self::linger::{LingerStep, SocketView, TurnFacts};
 pub(super) struct Closing {
     stage: ClosingStage,
     /// The first reason for the end; set at the latest when the connection lingers.
-    ending: Option<Ending>,
+    ending: Option<RelayEnding>,
     sides: PerSide<SideEnd>,
     /// Whether sizegate shuts down.
     is_draining: bool,
@@ -117,6 +119,8 @@ pub(super) enum ClosingEvent {
     Exhausted(Side, Reason),
     /// The last byte of a side has been read, in a frame that was forwarded in part. Nothing can follow such a frame.
     CutOff(Side, Reason),
+    /// The admission is about to end the connection. The events after this one know only the label.
+    AdmissionEnds(RelayEnding),
     /// The gate has decided to end the connection, and only waits for the last answers.
     GateEnds(Ending),
     /// The gate has ended the stream of a side.
@@ -178,6 +182,7 @@ impl Closing {
                 self.exhausted(side, reason, gate);
                 self.end_stream(side);
             }
+            ClosingEvent::AdmissionEnds(ending) => self.record(ending, gate),
             ClosingEvent::GateEnds(ending) => self.gate_ends(ending, gate),
             ClosingEvent::StreamEnded(side, ending) => {
                 self.gate_ends(ending, gate);
@@ -196,7 +201,7 @@ impl Closing {
             ClosingEvent::Abandoned(ending) => self.abandoned(ending, gate),
             // This is more exact than the reset that the forwarder has reported.
             ClosingEvent::TlsRefused => {
-                self.ending = Some(Ending::by(Side::Broker, Reason::UpstreamUnreachable));
+                self.ending = Some(Ending::by(Side::Broker, Reason::UpstreamUnreachable).into());
             }
             ClosingEvent::HandshakeFailed(ending) => self.end_now(ending, gate),
             ClosingEvent::DrainBegan => {
@@ -313,8 +318,13 @@ impl Closing {
     }
 
     /// Why the connection ended.
-    pub(super) fn ending(&self) -> Ending {
+    pub(super) fn relay_ending(&self) -> RelayEnding {
         self.ending.expect("each end is recorded with its reason")
+    }
+
+    /// The label of [`Closing::relay_ending`].
+    pub(super) fn ending(&self) -> Ending {
+        self.relay_ending().label()
     }
 
     #[inline]
@@ -517,10 +527,11 @@ impl Closing {
     }
 
     /// Records a reason for the end, unless there is an earlier one.
-    fn record(&mut self, ending: Ending, gate: &dyn RelayGate) {
+    fn record(&mut self, ending: impl Into<RelayEnding>, gate: &dyn RelayGate) {
         // The gate comes first: a side may leave because the gate has closed the connection.
         let decided = gate.ending().filter(|it| *it != CLIENT_CLOSED);
-        self.ending = self.ending.or(decided).or(Some(ending));
+        let ending = decided.map_or(ending.into(), RelayEnding::Labelled);
+        self.ending.get_or_insert(ending);
     }
 
     fn advance_to(&mut self, stage: ClosingStage) {
@@ -537,12 +548,7 @@ const CLIENT_CLOSED: Ending = Ending {
     side: Some(Side::Client),
     reason: Reason::Closed,
 };
-/// The released reasons cannot be extended, so the log names the rule in another field.
-pub(super) const DENIED: Ending = Ending {
-    side: None,
-    reason: Reason::Closed,
-};
-const DRAINED: Ending = Ending {
+pub(super) const DRAINED: Ending = Ending {
     side: None,
     reason: Reason::Drain,
 };

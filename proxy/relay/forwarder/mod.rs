@@ -29,8 +29,7 @@ mod source;
 
 use std::task::{Context, Poll, ready};
 
-use gate::contract::{FrameKind, FrameRole, Outline};
-use gate::internal::RelayGate;
+use gate::internal::{RelayEvent, RelayGate};
 use gate::{Reason, Side, Step};
 use tokio::task::coop::has_budget_remaining;
 use tokio::time::Instant;
@@ -272,10 +271,16 @@ impl<S: Socket> Forwarder<S> {
             (Arrival::Passed(_), Need::Input) => {
                 unreachable!("the gate sees the bytes that it needs")
             }
-            (Arrival::End(_), _) if round.hides_end(self.core.from()) => {
-                return self.wait_for(Awaited::Gate, round.cx, sockets);
+            (Arrival::End(reason), _) => {
+                let from = self.core.from();
+                if from == Side::Broker {
+                    round.gate.handle_event(RelayEvent::BrokerLeft);
+                }
+                if round.hides_end(from) {
+                    return self.wait_for(Awaited::Gate, round.cx, sockets);
+                }
+                self.input_ended(reason, round);
             }
-            (Arrival::End(reason), _) => self.input_ended(reason, round),
         }
         Poll::Ready(())
     }
@@ -426,10 +431,10 @@ impl<S: Socket> Forwarder<S> {
         self.source.clear()
     }
 
-    /// How a held client has left, if its login is all that it wanted to send so far.
+    /// How a client has left while its login waited, if nothing but pings follows that login.
     ///
-    /// Some scripts do not wait for the answer to their login. They publish and leave, or they subscribe for a lasting
-    /// session and disconnect. Those have not given up.
+    /// Some scripts do not wait for the answer to their login. They publish, subscribe, or clear their session with a
+    /// DISCONNECT, and then they leave. They have not given up, so any such frame has to reach the broker.
     #[cold]
     pub(super) fn has_given_up(
         &mut self,
@@ -439,19 +444,11 @@ impl<S: Socket> Forwarder<S> {
     ) -> Option<Reason> {
         let reason = self.source.find_end(cx, sender)?;
 
-        let mut rest = self.source.input();
-        // The login is the first of these. Pings do not count.
-        let mut requests = 0;
-        while let Some((len, kind)) = gate.frame_kind(rest) {
-            match (kind, gate.outline(rest)) {
-                (FrameKind::Payload, _) => return None,
-                (FrameKind::Close, _) if requests > 1 => return None,
-                (_, Outline::Frame(_, FrameRole::Overtakes)) => {}
-                _ => requests += 1,
-            }
-            rest = rest.get(len..).unwrap_or_default();
-        }
-        Some(reason)
+        let unsent = [self.sink.gathered(), self.source.input()].concat();
+        let (login_len, _) = gate.frame_kind(&unsent)?;
+        let ping = gate.ping()?;
+        let mut behind_login = unsent.get(login_len..)?.chunks(ping.len());
+        behind_login.all(|frame| frame == ping).then_some(reason)
     }
 
     /// Sends what TLS or WebSocket have to say on their own; returns whether the receiver's socket has failed.

@@ -27,8 +27,9 @@ impl Round<'_, '_, '_> {
     }
 
     /// See [`Admission::hides_end`].
-    pub(super) fn hides_end(&mut self, of: Side) -> bool {
-        Admission::hides_end(self.admission.as_deref(), of, self.gate)
+    pub(super) fn hides_end(&self, of: Side) -> bool {
+        let admission = self.admission.as_deref();
+        admission.is_some_and(|admission| admission.hides_end(of, self.gate))
     }
 }
 

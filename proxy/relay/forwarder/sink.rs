@@ -49,6 +49,11 @@ impl<S: Socket> Sink<S> {
         self.pipe.as_ref().map_or(0, |(_, len)| *len as usize)
     }
 
+    /// The part of those bytes that is not in the pipe.
+    pub(super) fn gathered(&self) -> &[u8] {
+        self.gathered.bytes()
+    }
+
     /// Whether the gathered bytes have to be written before the next step.
     #[inline]
     pub(super) fn is_full(&self) -> bool {

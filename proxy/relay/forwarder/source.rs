@@ -447,7 +447,7 @@ impl Source {
         self.poll_add(cx, socket, most.min(room).min(LARGE - held % LARGE))
     }
 
-    /// Reads what has arrived behind a held login. Returns the end of the stream if that follows closely.
+    /// Reads what has arrived behind a login that has waited. Returns the end of the stream if that follows closely.
     #[cold]
     pub(super) fn find_end(
         &mut self,
@@ -695,7 +695,7 @@ fn charge_time_slice(cx: &mut Context<'_>, bytes: usize) {
     }
 }
 
-/// Room for the pings and subscriptions of a client that does not wait for its login. More bytes are taken for messages.
+/// Room for the pings of a client whose login waits. More bytes are taken for messages.
 const MAX_BEHIND_LOGIN: usize = 2 << 10;
 /// The smallest payload that is worth splicing.
 const MIN_SPLICED: u64 = 20 << 10;

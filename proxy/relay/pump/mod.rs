@@ -27,7 +27,7 @@ use self::parts::ConnectionParts;
 use self::timers::{Deadline, Timers};
 use self::watch::{ClientState, Watch};
 use super::admission::{Admission, Consequence};
-use super::closing::{Closing, ClosingEvent, DENIED, LingerStep, StreamState, TurnFacts};
+use super::closing::{Closing, ClosingEvent, LingerStep, RelayEnding, StreamState, TurnFacts};
 use super::forwarder::{Forwarder, Round, Source};
 use super::quota::Pacer;
 use super::record::ConnectionRecord;
@@ -127,6 +127,30 @@ impl<S: Socket> Pump<S> {
         self.record.set_broker(|| broker.is_from_loopback());
         self._entry = entry;
         self.directions.set_broker(Some(broker));
+    }
+
+    /// Ends the connection if a reload has denied the client during the dial. Returns whether it has.
+    pub(super) fn end_if_denied(&mut self, cx: &mut Context<'_>) -> bool {
+        self.read_notices(cx, &mut Meter::default());
+        let is_expelled = self.is_expelled();
+        if is_expelled {
+            self.end_without_broker(self.closing.ending());
+        }
+        is_expelled
+    }
+
+    /// Ends the connection if the client has given up its login during the dial. Returns whether it has.
+    pub(super) fn end_if_given_up(&mut self, cx: &mut Context<'_>) -> bool {
+        // An AMQP client begins with a protocol header, which has no effect at the broker.
+        let names = self.gate.quota_names();
+        if !names.is_some_and(|names| names.takes_over) {
+            return false;
+        }
+        let Some(reason) = self.directions.client_has_given_up(cx, &*self.gate) else {
+            return false;
+        };
+        self.end_without_broker(Ending::by(Side::Client, reason));
+        true
     }
 
     /// Counts the client as connected until the connection has ended.
@@ -248,6 +272,7 @@ impl<S: Socket> Pump<S> {
         self.record
             .check_broker(&PerSide { client, broker }, ending, lost, &*self.gate);
         let obstacle = self.admission.as_ref().and_then(|it| it.obstacle());
+        let ending = self.closing.relay_ending();
         self.record
             .close(ending, obstacle, Some(&*self.gate), [lost, lost_received]);
     }
@@ -312,11 +337,7 @@ impl<S: Socket> Pump<S> {
     /// The parts of a turn, in order. Each is left out once the connection is over. Ready only for an event that is
     /// about the broker connection.
     fn poll_turn(&mut self, cx: &mut Context<'_>, meter: &mut Meter) -> Poll<PumpEvent> {
-        while !self.closing.is_over()
-            && let Poll::Ready(stage) = self.notices.poll_next(cx, &self.shared.services.lifecycle)
-        {
-            self.reload_or_shut_down(stage, meter);
-        }
+        self.read_notices(cx, meter);
         if self.closing.is_over() {
             return Poll::Pending;
         }
@@ -370,6 +391,15 @@ impl<S: Socket> Pump<S> {
             && self.shared.memory().pressure() == Pressure::None;
         let until = self.directions.gather(&mut *self.gate, may_wait, now);
         self.timers.set(Deadline::Gathering, until);
+    }
+
+    #[inline(always)]
+    fn read_notices(&mut self, cx: &mut Context<'_>, meter: &mut Meter) {
+        while !self.closing.is_over()
+            && let Poll::Ready(stage) = self.notices.poll_next(cx, &self.shared.services.lifecycle)
+        {
+            self.reload_or_shut_down(stage, meter);
+        }
     }
 
     /// Handles new limits, or the next stage of the shutdown.
@@ -548,8 +578,11 @@ impl<S: Socket> Pump<S> {
             return;
         };
 
+        // A denied login keeps its slot even if the broker has accepted it, so that it takes no other client's room.
+        let admission = self.admission.as_deref();
+        let is_denied = admission.is_some_and(Admission::is_denied);
         let info = self.gate.info();
-        if info.is_accepted {
+        if info.is_accepted && !is_denied {
             self.handshake = None;
             // Without heartbeats, nothing else would show that a peer has vanished.
             if !info.has_heartbeats {
@@ -561,27 +594,32 @@ impl<S: Socket> Pump<S> {
         }
 
         handshake.update(info.phase, has_spoken, self.closing.is_lingering());
-        let admission = self.admission.as_deref();
         if admission.is_some_and(Admission::holds_names) {
             handshake.allow_eviction();
         }
 
-        let is_denied = admission.is_some_and(Admission::is_denied);
         let from_client = self.directions.of(Side::Client).source();
         if is_denied && !from_client.release_for_denial() {
-            return self.handle(ClosingEvent::HandshakeFailed(DENIED));
+            return self.close_denied_login();
         }
 
         if let Poll::Ready(ending) = handshake.poll(cx) {
             // A denied login has been closed to make room. Those are closed first and often, so that is no sign of a
             // shortage, and is not logged as one.
             if is_denied {
-                return self.handle(ClosingEvent::HandshakeFailed(DENIED));
+                return self.close_denied_login();
             }
             self.record
                 .exceeded(handshake.exceeded(), Some(&*self.gate));
             self.handle(ClosingEvent::HandshakeFailed(ending));
         }
+    }
+
+    /// Closes a denied login before its time.
+    #[cold]
+    fn close_denied_login(&mut self) {
+        self.handle(ClosingEvent::AdmissionEnds(RelayEnding::Denied));
+        self.handle(ClosingEvent::HandshakeFailed(self.closing.ending()));
     }
 
     /// Sets the timers for the next sleep, and handles one that has fired.
@@ -657,6 +695,7 @@ impl<S: Socket> Pump<S> {
         let [[allowed, _denied, would_deny], _] = meter.messages;
         let [client, broker] = self.directions.both().map(Forwarder::has_output);
         let has_published = self.directions.has_published();
+        let is_expelled = self.is_expelled();
         let from_client = self.directions.of(Side::Client);
         TurnFacts {
             linger: self.shared.flags.linger,
@@ -667,7 +706,7 @@ impl<S: Socket> Pump<S> {
             carried: from_client.carried(),
             has_carried_message: allowed + would_deny > 0,
             has_published,
-            is_expelled: self.admission.as_ref().is_some_and(|it| it.is_expelled()),
+            is_expelled,
         }
     }
 
@@ -719,10 +758,8 @@ impl<S: Socket> Pump<S> {
 
         for side in SIDES {
             let budget = self.shared.memory().budget();
-            if let Some(reason) = self.directions.look_after(side, budget)
-                && !Admission::hides_end(self.admission.as_deref(), side, &mut *self.gate)
-            {
-                self.handle(ClosingEvent::PeerDisconnected(side, reason));
+            if let Some(reason) = self.directions.look_after(side, budget) {
+                self.peer_disconnected(side, reason);
             }
             if *findings.has_moved.of(side) {
                 self.handle(ClosingEvent::Moved(side));
@@ -740,6 +777,23 @@ impl<S: Socket> Pump<S> {
             self.directions.of(Side::Client).source().abandon();
             self.handle(ClosingEvent::PeerDisconnected(Side::Client, Reason::Reset));
         }
+    }
+
+    /// Reports the end of a side whose last bytes have not been read.
+    fn peer_disconnected(&mut self, side: Side, reason: Reason) {
+        if side == Side::Broker {
+            self.gate.handle_event(RelayEvent::BrokerLeft);
+        }
+        let admission = self.admission.as_deref();
+        if !admission.is_some_and(|admission| admission.hides_end(side, &*self.gate)) {
+            self.handle(ClosingEvent::PeerDisconnected(side, reason));
+        }
+    }
+
+    fn is_expelled(&self) -> bool {
+        self.admission
+            .as_deref()
+            .is_some_and(Admission::is_expelled)
     }
 
     fn handle(&mut self, event: ClosingEvent) {

@@ -56,6 +56,15 @@ impl BrokerEvidence {
         matches!(&self.answer, BrokerAnswer::Awaited(leg) if services.brokers.is_rabbitmq(&leg.broker))
     }
 
+    /// Whether that broker has named another product to an earlier client of AMQP 1.0.
+    pub(super) fn awaits_other_broker(&self, services: &Services) -> bool {
+        let BrokerAnswer::Awaited(leg) = &self.answer else {
+            return false;
+        };
+        let brokers = &services.brokers;
+        !brokers.is_rabbitmq(&leg.broker) && brokers.served(&leg.broker).contains(&"amqp10")
+    }
+
     pub(super) fn lacks_answer(&self) -> bool {
         matches!(self.answer, BrokerAnswer::Missing)
     }

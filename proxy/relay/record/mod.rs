@@ -28,7 +28,7 @@ use self::messages::Unlogged;
 pub(super) use self::tracer::InFlight;
 use self::tracer::Tracer;
 use super::admission::Obstacle;
-use super::closing::{Closing, DENIED};
+use super::closing::{Closing, RelayEnding};
 use crate::services::Services;
 use crate::services::names::ConnectionFields;
 use crate::services::telemetry::{
@@ -392,6 +392,11 @@ impl ConnectionRecord {
         self.broker.awaits_rabbitmq(&self.services)
     }
 
+    /// See [`BrokerEvidence::awaits_other_broker`].
+    pub(super) fn awaits_other_broker(&self) -> bool {
+        self.broker.awaits_other_broker(&self.services)
+    }
+
     #[cold]
     fn add_specific_metrics(&mut self, changes: &OwnChanges) {
         self.protocol.add_own(changes);
@@ -445,13 +450,13 @@ impl ConnectionRecord {
     /// Counts and logs the end of a connection without a gate, and the ceiling that has caused it.
     pub(super) fn close_early(self, ending: Ending, ceiling: Option<Ceiling>) {
         self.exceeded(ceiling, None);
-        self.close(ending, None, None, [0; 2]);
+        self.close(ending.into(), None, None, [0; 2]);
     }
 
     /// Counts and logs the end of a connection, with the received bytes that were not forwarded, by direction.
     pub(super) fn close(
         mut self,
-        ending: Ending,
+        ending: RelayEnding,
         obstacle: Option<&Obstacle>,
         gate: Option<&dyn RelayGate>,
         lost: [u64; 2],
@@ -462,13 +467,17 @@ impl ConnectionRecord {
         let closing = info.and_then(|it| it.closed_by);
         // In the bytes of another protocol, the gate may have found something that looks like a close.
         let closing = closing.filter(|_| !self.broker.lacks_answer());
-        let closing = closing.filter(|_| matches!(ending.reason, Reason::Closed | Reason::Reset));
+        let is_plain = matches!(ending.label().reason, Reason::Closed | Reason::Reset);
+        let closing = closing.filter(|_| is_plain);
         // The order in which the sockets closed says little: the other side may have asked for the
         // close.
-        let ending = closing.map_or(ending, |it| Ending::by(it.side, Reason::Closed));
+        let ending = closing.map_or(ending, |it| Ending::by(it.side, Reason::Closed).into());
 
-        let rule = obstacle.filter(|_| ending == DENIED);
-        let rule = rule.map(|obstacle| &*obstacle.rule);
+        let rule = match ending {
+            RelayEnding::Denied | RelayEnding::InDebt => obstacle.map(|obstacle| &*obstacle.rule),
+            RelayEnding::Labelled(_) => None,
+        };
+        let ending = ending.label();
         let closed = ConnectionSummary {
             close_reason: rule.or(closing.and_then(|closing| closing.why.as_deref())),
             advertised_limit: info.and_then(|it| it.advertised),
@@ -583,7 +592,12 @@ mod tests {
                 }),
                 ..FixedGate::MQTT
             };
-            ConnectionRecord::new(&services, 1, peer).close(ending, None, Some(&gate), [0; 2]);
+            ConnectionRecord::new(&services, 1, peer).close(
+                ending.into(),
+                None,
+                Some(&gate),
+                [0; 2],
+            );
             let series = format!("protocol=\"unknown\",reason=\"{reason}\",side=\"{side}\"}} 1\n");
             assert!(services.render().contains(&series), "{ending:?}");
         }

@@ -1,5 +1,9 @@
 //! Runs a new connection until its broker has answered, and dials that broker when the first bytes need it.
 
+use std::future::poll_fn;
+use std::task::Poll;
+use std::time::Duration;
+
 use gate::{Ending, Reason, Side};
 use tokio::time::Instant;
 use tracing::warn;
@@ -32,7 +36,6 @@ pub(in crate::relay) async fn establish<S: Socket>(
                 (PumpEvent::Established, _) => return Some(pump),
                 (PumpEvent::NeedsBroker, Some(dial)) => {
                     let Some(result) = connect(shared, &mut pump, dial, broker).await else {
-                        pump.end_without_broker(Ending::ours(Reason::Drain));
                         continue;
                     };
                     result
@@ -67,7 +70,7 @@ pub(in crate::relay) async fn establish<S: Socket>(
     None
 }
 
-/// Dials the broker, once the login can overtake no earlier connection; `None` if the shutdown comes first.
+/// Dials the broker, once the login can overtake no earlier connection; `None` if the connection has ended meanwhile.
 async fn connect<S: Socket>(
     shared: &Relay,
     pump: &mut Pump<S>,
@@ -87,9 +90,28 @@ async fn connect<S: Socket>(
     };
 
     pump.reached(Milestone::Dialling(&broker));
-    tokio::select! {
+    let waited = began.elapsed();
+    let result = tokio::select! {
         biased;
-        result = dial.begin(began.elapsed()) => Some(result),
-        () = shutdown => None,
+        result = dial.begin(waited) => result,
+        () = shutdown => {
+            pump.end_without_broker(Ending::ours(Reason::Drain));
+            return None;
+        }
+    };
+    if result.is_err() {
+        return Some(result);
     }
+
+    // Without sizegate, the broker would not have got a login during its outage. A device that has given up tries again
+    // on a new connection, and its dead login would replace that one and publish the Will. The failed attempt may be
+    // that of an earlier login, for which this one has waited.
+    let had_outage = shared.services.brokers.was_missed_since(broker, began)
+        || began.elapsed() - waited >= MIN_UNANSWERED;
+    let has_ended =
+        poll_fn(|cx| Poll::Ready(pump.end_if_denied(cx) || had_outage && pump.end_if_given_up(cx)));
+    (!has_ended.await).then_some(result)
 }
+
+/// A host that is down refuses no attempt, but leaves it unanswered. TCP repeats its first segment after this time.
+const MIN_UNANSWERED: Duration = Duration::from_secs(1);

@@ -1,113 +1,78 @@
-//! Logins that wait for a place, a debt or the end of a denial.
+//! Logins that wait for a place, a debt or the end of a denial. `simulation/cases/waits` has the laws for all waits.
 
-use support::mqtt::{self, Connect, DISCONNECT, PINGREQ, Version};
+use support::mqtt::{self, Connect, PINGREQ, Version};
+use support::{LINK, amqp10};
 
-use super::harness::script::{Client, SECOND, Script, cases, reload, with_rules};
+use super::harness::script::{SECOND, Script, cases, reload, with_rules};
 use super::*;
 
-#[derive(Clone, Copy, Debug)]
-enum Cause {
-    Place,
-    Debt,
-    Denial,
-}
-
-/// A sizegate that holds the logins of the client `meter`.
-struct Site {
-    shared: Arc<Relay>,
-    /// The client that has the only place.
-    occupant: Option<Client>,
-}
-
-impl Site {
-    async fn holding(script: Script, cause: Cause) -> Self {
-        let shared = with_rules(match cause {
-            Cause::Place => "--connections 1",
-            Cause::Debt => "--rate 10msg/s",
-            Cause::Denial => "--deny client:meter",
-        });
-        let mut occupant = None;
-        match cause {
-            Cause::Place => occupant = Some(script.log_in(&shared, "other").await),
-            Cause::Debt => script.burst(&shared, "meter", 710).await,
-            Cause::Denial => {}
-        }
-        Self { shared, occupant }
-    }
-
-    /// Ends the holds ten seconds after they have begun. A debt does that by itself.
-    async fn lift(&mut self, cause: Cause) {
-        sleep(10 * SECOND).await;
-        match cause {
-            Cause::Place => self.occupant.take().unwrap().leave(&[]).await,
-            Cause::Debt => {}
-            Cause::Denial => reload(&self.shared, ""),
-        }
-    }
-}
-
-const CAUSES: [Cause; 3] = [Cause::Place, Cause::Debt, Cause::Denial];
-
+/// A denied login has returned its large buffer, and sizegate reads only a little behind it.
 #[tokio::test(start_paused = true)]
-async fn after_a_hold_only_the_login_of_a_client_that_is_still_there_reaches_the_broker() {
-    for (script, cause) in cases(Script::ALL, CAUSES) {
-        let mut site = Site::holding(script, cause).await;
-        let start = Instant::now();
-        let mut dead = Vec::new();
-        for _ in 0..3 {
-            dead.push(script.begin(&site.shared, "meter").await.give_up());
-        }
-        let living = script.begin(&site.shared, "meter").await;
-
-        let living = async {
-            let client = living.finish().await;
-            assert_eq!(start.elapsed().as_secs(), 10, "{script:?} {cause:?}");
-            client
-        };
-        let (_client, ()) = tokio::join!(living, site.lift(cause));
-        for forwarded in dead {
-            assert_eq!(forwarded.await.unwrap(), NOTHING, "{script:?} {cause:?}");
-        }
-    }
-}
-
-/// Some scripts publish, or subscribe for a lasting session, and leave without waiting for the answer to their login.
-#[tokio::test(start_paused = true)]
-async fn after_a_hold_the_login_of_a_client_that_has_left_passes_only_with_finished_work() {
-    let subscription = mqtt::subscribe(Version::V311, "t");
+async fn a_long_held_login_passes_with_a_message_far_behind_it_although_its_client_has_left() {
+    let token = "t".repeat(10_000);
+    let login = Connect {
+        user: Some("device"),
+        password: Some(&token),
+        ..Connect::new(Version::V311, "meter")
+    };
     let large = mqtt::publish(Version::V311, 0, 0, "t", &[0; 20_000]);
-    for (behind, passes) in [
-        ([PINGREQ, DISCONNECT].concat(), false),
-        ([&subscription[..], &PINGREQ].concat(), false),
-        ([&subscription[..], &DISCONNECT].concat(), true),
-        (SMALL.to_vec(), true),
-        ([&subscription[..], SMALL, &DISCONNECT].concat(), true),
-        ([subscription.repeat(1_000), SMALL.to_vec()].concat(), true),
-        (large, true),
-    ] {
-        for (cause, token) in CAUSES.into_iter().zip([0, 0, 10_000]) {
-            let mut site = Site::holding(Script::Mqtt, cause).await;
-            let token = "t".repeat(token);
-            let login = Connect {
-                user: Some("device").filter(|_| !token.is_empty()),
-                password: Some(&*token).filter(|_| !token.is_empty()),
-                ..Connect::new(Version::V311, "meter")
-            };
-            let mut bench = Setting::default().join(Arc::clone(&site.shared));
-            bench.client.write_all(&login.encode()).await.unwrap();
-            sleep(SECOND).await;
-            bench.client.write_all(&behind).await.unwrap();
-            drop(bench.client);
+    for behind in [[&PINGREQ.repeat(2_000), SMALL].concat(), large] {
+        let shared = with_rules("--deny client:meter");
+        let mut bench = Setting::default().join(Arc::clone(&shared));
+        bench.client.write_all(&login.encode()).await.unwrap();
+        sleep(SECOND).await;
+        bench.client.write_all(&behind).await.unwrap();
+        drop(bench.client);
 
-            site.lift(cause).await;
-            let broker = bench.broker.recv().await;
-            assert_eq!(broker.is_some(), passes, "{cause:?}");
-            if let Some(mut broker) = broker {
-                expect(&mut broker, &login.encode()).await;
-                broker.write_all(CONNACK_V311).await.unwrap();
-                assert_eq!(rest(&mut broker).await, behind, "{cause:?}");
-            }
+        reload(&shared, "");
+        let mut broker = bench.broker.recv().await.unwrap();
+        expect(&mut broker, &login.encode()).await;
+        broker.write_all(CONNACK_V311).await.unwrap();
+        assert_eq!(rest(&mut broker).await, behind);
+    }
+}
+
+/// The broker does not answer the open here.
+#[tokio::test(start_paused = true)]
+async fn frames_behind_an_open_wait_only_if_a_rule_could_hold_the_client_in_the_vhost_of_rabbitmq()
+{
+    for (rules, host, earlier, waits) in [
+        ("--deny vhost:/", "rabbit.example", None, true),
+        ("--deny vhost:/,client:meter", "", None, true),
+        ("--connections vhost:*=9", "rabbit.example", None, true),
+        (
+            "--deny vhost:/,client:meter",
+            "",
+            Some(Script::RabbitMq),
+            true,
+        ),
+        (
+            "--deny vhost:/,client:meter",
+            "",
+            Some(Script::Amqp10),
+            false,
+        ),
+        ("--deny vhost:/", "vhost:prod", None, false),
+        ("--deny vhost:/,client:other", "", None, false),
+        ("--deny vhost:prod\n--connections 9", "", None, false),
+        ("--rate vhost:/=1msg/s", "", None, false),
+        ("--connections vhost:/=none", "", None, false),
+        ("--deny vhost:/\n--dry-run", "", None, false),
+    ] {
+        let shared = with_rules(rules);
+        if let Some(script) = earlier {
+            script.burst(&shared, "earlier", 0).await;
         }
+        let login = [amqp10::HEADER, &amqp10::open_at("meter", host)].concat();
+        let behind = [amqp10::begin(None), amqp10::attach_receiver(LINK)].concat();
+        let mut bench = Setting::default().join(shared);
+        let sent = [&login[..], &behind].concat();
+        bench.client.write_all(&sent).await.unwrap();
+
+        let mut broker = bench.broker.recv().await.unwrap();
+        expect(&mut broker, &login).await;
+        let passed = tokio::time::timeout(SECOND, expect(&mut broker, &behind)).await;
+        assert_eq!(passed.is_err(), waits, "{rules} {host} {earlier:?}");
     }
 }
 

@@ -40,6 +40,8 @@ const CONNECT_V311: &[u8] = b"\x10\x0C\0\x04MQTT\x04\x02\0\0\0\0";
 const CONNECT_V5: &[u8] = b"\x10\x0D\0\x04MQTT\x05\x02\0\0\0\0\0";
 const CONNACK_V311: &[u8] = &[0x20, 2, 0, 0];
 const CONNACK_V5: &[u8] = &[0x20, 3, 0, 0, 0];
+/// A CONNECT of MQTT 3.1.1 with a client id.
+const CONNECT_AS_PUMP: &[u8] = b"\x10\x10\0\x04MQTT\x04\x02\0\0\0\x04pump";
 /// A PUBLISH of QoS 0 to "t"; the 0 is payload, or no properties in 5.0.
 const SMALL: &[u8] = b"\x30\x07\0\x01t\0abc";
 /// The head of a PUBLISH of 1,000 bytes, QoS 1, identifier 9; its payload follows.

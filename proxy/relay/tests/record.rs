@@ -3,8 +3,6 @@
 use super::*;
 use crate::services::traffic::ProblemKind;
 
-const CONNECT_AS_PUMP: &[u8] = b"\x10\x10\0\x04MQTT\x04\x02\0\0\0\x04pump";
-
 #[tokio::test(start_paused = true)]
 async fn a_client_that_reconnects_each_second_is_a_problem() {
     let setting = Setting::default();

@@ -47,6 +47,8 @@ pub(crate) struct BrokerState {
     last_client: Option<Instant>,
     /// When a client last connected to it.
     last_reached: Option<Instant>,
+    /// When a client's attempt to connect last failed.
+    last_missed: Option<Instant>,
     /// When a client last failed in a way that no probe can test; none if the broker has accepted a client since.
     untestable_failure: Option<Instant>,
 }
@@ -143,7 +145,10 @@ impl BrokerStates {
         state.last_client = Some(Instant::now());
         match result {
             Ok(_) => state.last_reached = state.last_client,
-            Err(_) => self.report_sign_of_outage(),
+            Err(_) => {
+                state.last_missed = state.last_client;
+                self.report_sign_of_outage();
+            }
         }
 
         // With other brokers, a success may also let an abandoned one be forgotten.
@@ -165,6 +170,12 @@ impl BrokerStates {
             .get(broker)
             .and_then(|it| it.last_reached);
         reached.is_some_and(|at| at > since)
+    }
+
+    /// Whether an attempt of any client has failed at this time or later.
+    pub(crate) fn was_missed_since(&self, broker: &str, since: Instant) -> bool {
+        let missed = lock(&self.states).get(broker).and_then(|it| it.last_missed);
+        missed.is_some_and(|at| at >= since)
     }
 
     /// Reports that some broker has ended a connection, or failed a client's attempt.

@@ -46,4 +46,4 @@ pub(crate) use selector::{selector_for, verified_selector_for};
 pub(crate) use shortage::MemoryLimit;
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -69,6 +69,24 @@ pub fn open_at(container: &str, hostname: &str) -> Vec<u8> {
     performative(OPEN, &[text(container), text(hostname)])
 }
 
+/// open of a client with a container-id, a hostname, and a token of any length among its properties.
+pub fn open_with(container: &str, hostname: &str, token: &str) -> Vec<u8> {
+    let value = [
+        &[0xB1][..],
+        &(token.len() as u32).to_be_bytes(),
+        token.as_bytes(),
+    ]
+    .concat();
+    let mut properties = list(&[symbol("token"), value]);
+    // A map is written like a list.
+    properties[0] = 0xD1;
+    let mut fields = vec![NULL.to_vec(); 10];
+    fields[0] = text(container);
+    fields[1] = text(hostname);
+    fields[9] = properties;
+    performative(OPEN, &fields)
+}
+
 /// open of a broker that names its product in its properties.
 pub fn open_of(product: &str) -> Vec<u8> {
     let entry = [symbol("product"), text(product)].concat();
@@ -253,6 +271,8 @@ pub const FLOW: u8 = 0x13;
 pub const TRANSFER: u8 = 0x14;
 /// See [`OPEN`].
 pub const DISPOSITION: u8 = 0x15;
+/// See [`OPEN`].
+pub const CLOSE: u8 = 0x18;
 /// Descriptor of a SASL frame (§5.3.3).
 const SASL_INIT: u8 = 0x41;
 /// Descriptors of delivery states (§3.4).

@@ -9,6 +9,9 @@ use crate::contract::{Ending, FrameKind, FrameRole, Outline};
 use crate::walk::{EndHandler, PacedHandler};
 
 impl PacedHandler for Connection {
+    /// A heartbeat (AMQP 0-9-1 §4.2.7).
+    const PING: &'static [u8] = &[8, 0, 0, 0, 0, 0, 0, 0xCE];
+
     fn outline(&self, input: &[u8]) -> Outline {
         let client = &self.sides.client;
         match frame_header(input) {

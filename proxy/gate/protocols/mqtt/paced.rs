@@ -9,6 +9,9 @@ use crate::contract::{FrameKind, FrameRole, Outline};
 use crate::walk::PacedHandler;
 
 impl PacedHandler for Connection {
+    /// PINGREQ (MQTT 5.0 §3.12).
+    const PING: &'static [u8] = &[0xC0, 0];
+
     fn outline(&self, input: &[u8]) -> Outline {
         use PacketType::{Pingreq, Puback, Pubcomp, Publish, Pubrec, Pubrel};
         if let Some(properties) = &self.sides.client.long_properties {

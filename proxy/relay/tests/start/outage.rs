@@ -1,5 +1,6 @@
 //! An unreachable broker: clients wait, and then their connections end.
 
+use crate::relay::tests::harness::script::with_rules;
 use crate::relay::tests::*;
 
 #[tokio::test(start_paused = true)]
@@ -22,6 +23,52 @@ async fn a_client_waits_while_its_broker_restarts() {
             .render()
             .contains("sizegate_upstream_up 1\n")
     );
+}
+
+/// Each login waits for the one before it, so the last dead ones have no failed attempt of their own.
+#[tokio::test(start_paused = true)]
+async fn after_an_outage_the_broker_gets_only_the_living_login_of_a_device_that_keeps_trying() {
+    const PATIENCE: Duration = Duration::from_millis(600);
+    let shared = with_rules("");
+    let broker_is_up = Instant::now() + Duration::from_millis(2_900);
+    let mut dead = Vec::new();
+    let log_in = async || {
+        let setting = Setting {
+            broker_up_after: broker_is_up.saturating_duration_since(Instant::now()),
+            ..Setting::default()
+        };
+        let mut bench = setting.join(Arc::clone(&shared));
+        bench.client.write_all(CONNECT_AS_PUMP).await.unwrap();
+        bench
+    };
+    for _ in 0..4 {
+        let Bench { client, broker, .. } = log_in().await;
+        sleep(PATIENCE).await;
+        drop(client);
+        dead.push(broker);
+    }
+
+    let mut living = log_in().await;
+    expect(&mut living.broker.recv().await.unwrap(), CONNECT_AS_PUMP).await;
+    for mut dials in dead {
+        assert_eq!(rest(&mut dials.recv().await.unwrap()).await, NOTHING);
+    }
+}
+
+/// A host that is down leaves an attempt unanswered. A distant broker is only slow, and would get that login directly.
+#[tokio::test(start_paused = true)]
+async fn a_dial_that_succeeds_drops_a_dead_login_only_if_it_was_unanswered_for_a_second() {
+    for (millis, arrives) in [(0, CONNECT_AS_PUMP), (900, CONNECT_AS_PUMP), (1_000, &[])] {
+        let setting = Setting {
+            dial_takes: Duration::from_millis(millis),
+            ..Setting::default()
+        };
+        let mut bench = setting.start();
+        bench.client.write_all(CONNECT_AS_PUMP).await.unwrap();
+        drop(bench.client);
+        let mut broker = bench.broker.recv().await.unwrap();
+        assert_eq!(rest(&mut broker).await, arrives, "{millis}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

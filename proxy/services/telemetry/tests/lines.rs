@@ -31,7 +31,7 @@ impl Write for Page {
 }
 
 /// The log lines of `events`.
-pub(super) fn written(format: LogFormat, level: Level, events: impl FnOnce()) -> String {
+pub(crate) fn written(format: LogFormat, level: Level, events: impl FnOnce()) -> String {
     let ceiling = Box::leak(Box::new(LineCeiling::new()));
     written_below(ceiling, format, level, events)
 }

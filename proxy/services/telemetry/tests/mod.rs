@@ -1,6 +1,6 @@
 //! Metrics and log lines for each event.
 
 mod ceiling;
-mod lines;
+pub(crate) mod lines;
 mod numbers;
 mod refusals;

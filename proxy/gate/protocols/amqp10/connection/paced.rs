@@ -8,6 +8,9 @@ use crate::contract::{FrameKind, FrameRole, Outline, Side};
 use crate::walk::PacedHandler;
 
 impl PacedHandler for Connection {
+    /// An empty frame (AMQP 1.0 §2.4.5).
+    const PING: &'static [u8] = &[0, 0, 0, 8, 2, 0, 0, 0];
+
     fn outline(&self, input: &[u8]) -> Outline {
         match (self.sides.client.layer, frame_header(input)) {
             (Layer::Opaque | Layer::Closed, _) => Outline::REST,

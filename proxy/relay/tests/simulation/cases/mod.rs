@@ -8,3 +8,4 @@ mod shared_queue;
 mod slow_broker;
 mod takeover;
 mod unseen_loss;
+mod waits;
