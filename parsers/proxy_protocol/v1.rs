@@ -18,7 +18,8 @@ use crate::Parsed;
 /// Fields are separated by one space, ports have no leading zeros, and the line has at most 107
 /// bytes. The fields are parsed only once the line is complete, as the specification demands. An
 /// IPv6 address may end in IPv4 notation (`::ffff:192.0.2.1`): the specification does not allow
-/// this form, but proxies that use `inet_ntop` write it.
+/// this form, but proxies that use `inet_ntop` write it. Nor does it allow a destination of the other
+/// family. nginx writes one if it has taken the source from another proxy, because the destination is its own address.
 pub(super) fn header(input: &[u8]) -> Result<Parsed<Header>, Malformed> {
     signed(input, SIGNATURE)?;
     let rest = input.get(SIGNATURE.len()..).unwrap_or_default();
@@ -88,7 +89,7 @@ const PROTOCOLS: [LineProtocol; 3] = [
     LineProtocol {
         name: b"TCP4 ",
         family: Family::V4,
-        shortest: b"PROXY TCP4 0.0.0.0 0.0.0.0 0 0\r\n".len(),
+        shortest: b"PROXY TCP4 0.0.0.0 :: 0 0\r\n".len(),
     },
     LineProtocol {
         name: b"TCP6 ",
@@ -111,11 +112,10 @@ struct Fields<'a> {
 }
 
 impl Fields<'_> {
-    /// Reads the four fields, with addresses of the family `A`.
+    /// Reads the four fields, with a source of the family `A`.
     fn addresses<A: FromStr + Into<IpAddr>>(mut self) -> Result<Addresses, Malformed> {
-        let address = |word: &str| word.parse::<A>().ok();
-        let source = self.next(address, Fault::BadAddress)?;
-        let destination = self.next(address, Fault::BadAddress)?;
+        let source = self.next(|word| word.parse::<A>().ok(), Fault::BadAddress)?;
+        let destination = self.next(|word| word.parse::<IpAddr>().ok(), Fault::BadAddress)?;
         let source_port = self.next(port, Fault::BadPort)?;
         let destination_port = self.next(port, Fault::BadPort)?;
 
@@ -125,7 +125,7 @@ impl Fields<'_> {
         }
         Ok(Addresses {
             source: SocketAddr::new(source.into(), source_port),
-            destination: SocketAddr::new(destination.into(), destination_port),
+            destination: SocketAddr::new(destination, destination_port),
         })
     }
 

@@ -128,6 +128,35 @@ fn the_broker_receives_the_address_of_its_client() {
     }
 }
 
+/// nginx writes such lines behind a load balancer that serves both families.
+#[test]
+fn a_header_with_two_families_admits_its_client_and_is_sent_on_with_one() {
+    let flags = [&REQUIRED[..], &["--send-proxy-protocol", "v1"]].concat();
+    let conversation = Conversation::start(&flags);
+    for (received, sent, peer) in [
+        (
+            "TCP6 2001:db8::7 127.0.0.1 5000 1883",
+            "TCP6 2001:db8::7 ::ffff:7f00:1 5000 1883",
+            "[2001:db8::7]:5000",
+        ),
+        (
+            "TCP4 192.0.2.7 ::1 5000 1883",
+            "TCP6 ::ffff:c000:207 ::1 5000 1883",
+            "192.0.2.7:5000",
+        ),
+    ] {
+        let mut client = conversation.connect();
+        client.send(format!("PROXY {received}\r\n"));
+        client.send(Connect::new(Version::V5, "").encode());
+        let mut broker = conversation.broker.accept();
+        broker.expect(format!("PROXY {sent}\r\n"), "the header");
+
+        drop((client, broker));
+        let sidecar = &conversation.sidecar;
+        sidecar.log_line(|line| field(line, "peer") == peer);
+    }
+}
+
 #[test]
 fn health_checks_are_answered_and_cause_no_warning() {
     let certificates = Certificates::new();

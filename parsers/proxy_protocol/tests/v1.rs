@@ -18,6 +18,13 @@ fn a_line_has_two_addresses() {
             &format!("[{longest}]:65535"),
             &format!("[{longest}]:65535"),
         ),
+        // nginx behind another proxy names the family of the source.
+        ("TCP4 0.0.0.0 :: 0 0", "0.0.0.0:0", "[::]:0"),
+        (
+            "TCP6 2001:db8::7 127.0.0.1 5000 1883",
+            "[2001:db8::7]:5000",
+            "127.0.0.1:1883",
+        ),
         // An IPv4-mapped address, in both notations.
         (
             "TCP6 ::FFFF:C000:0201 ::ffff:192.0.2.9 4711 1883",
