@@ -64,7 +64,7 @@ mod walk;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::contract::event::*;
-    pub use crate::contract::hints::{Hints, MissedAnswer, Remedy};
+    pub use crate::contract::hints::{Escalation, Hints, MissedAnswer, Remedy};
     pub use crate::contract::info::*;
     pub use crate::contract::pacing::QuotaNames;
     pub use crate::contract::recorder::{ControlExcess, Observer, Recorder};

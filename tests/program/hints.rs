@@ -129,6 +129,22 @@ fn a_worker_whose_job_cannot_be_kept_has_a_hint() {
     assert_eq!(hints, [hint]);
 }
 
+/// A load test looks like this.
+#[test]
+fn the_close_after_ten_refusals_of_one_size_has_a_hint_with_its_cause() {
+    let conversation = Conversation::start(&["--max-message-size=100"]);
+    let (mut client, _broker) = conversation.greeted("amqp091");
+    for tag in 1..=10 {
+        client.send(message("amqp091", 0, 200));
+        client.expect(amqp091::nack(1, tag, false), "a nack");
+    }
+    client.send(message("amqp091", 0, 200));
+
+    let sidecar = &conversation.sidecar;
+    let line = sidecar.log_line(|line| field(line, "action") == "detach");
+    assert!(field(&line, "hint").contains("seems to resend"), "{line}");
+}
+
 #[test]
 fn a_client_that_leaves_at_a_long_delivery_is_named_by_what_will_come_again() {
     for (id, assigned_id, selector) in [

@@ -1,7 +1,7 @@
 //! What the log adds to a refusal.
 //!
-//! A protocol fills in [`Hints`] when it reports a refusal. A new hint is a variant of [`Remedy`] or of
-//! [`MissedAnswer`], with its text. The relay and the log need no change for it.
+//! A protocol fills in [`Hints`] when it reports a refusal. A new hint is a variant of [`Remedy`], [`Escalation`]
+//! or [`MissedAnswer`], with its text. The relay and the log need no change for it.
 
 /// The hints of one refusal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -14,8 +14,25 @@ pub struct Hints {
     pub missed_answer: Option<MissedAnswer>,
     /// Whether the sender's channel has an open job that it may acknowledge in spite of the refusal.
     pub is_job_at_risk: bool,
-    /// Whether its channel or session is closed only by default, so that the broker keeps its job.
-    pub returns_job: bool,
+    /// Why sizegate does more than refuse the message, although the mode is `reject`.
+    pub escalation: Option<Escalation>,
+}
+
+/// Why a refusal needs more than the answer to its message. `guard/escalation.rs` finds the case.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Escalation {
+    /// The message belongs to a transaction, which is rolled back. AMQP 0-9-1 closes the channel for that.
+    RollBack,
+    /// The sender holds a job. Its channel or session is closed, so that the broker keeps that job.
+    ReturnJobs,
+    /// The receiver has the first frames of the message, so the link is detached.
+    ForwardedInPart,
+    /// The sender seems to resend refused messages, so its channel is closed.
+    Loop,
+    /// The sender's library would take a nack for a broken connection, so its channel is closed.
+    RetriesNacks,
+    /// The reject of a delivery waits for a commit. If that blocks the consumer, its channel is closed.
+    BlocksConsumer,
 }
 
 /// The cause of a refusal, where the operator can remove it.
@@ -43,16 +60,6 @@ pub enum MissedAnswer {
 }
 
 impl Hints {
-    /// How to prevent a close that the operator has not chosen. `selector` matches the sender.
-    pub fn about_close(self, selector: impl FnOnce() -> String) -> Option<String> {
-        self.returns_job.then(|| {
-            format!(
-                "the close keeps this worker's job; if the client does not recover from it, add --on-oversize-for {}=reject, which gives up that job",
-                selector()
-            )
-        })
-    }
-
     /// The warning about a refusal that may go unnoticed, for the log and for `sizegate top`. `selector` matches the
     /// sender.
     pub fn warning(self, selector: impl Fn() -> String) -> Option<String> {
@@ -75,6 +82,37 @@ impl Remedy {
                 prove the user name; give the token a claim sub that equals the name, or write a rule for the address"
                 .into(),
             Self::ExemptMirror => format!("the mirror now lacks this message; --limit {selector}=0 would exempt it"),
+        }
+    }
+}
+
+impl Escalation {
+    /// The cause for the log, and how to prevent the measure where that is possible. `selector` matches the sender.
+    pub fn hint(self, selector: &str) -> String {
+        let reject = format!("--on-oversize-for {selector}=reject");
+        match self {
+            Self::RollBack => {
+                "the message belongs to a transaction, which is rolled back because a commit would store incomplete data".into()
+            }
+            Self::ReturnJobs => format!(
+                "the close keeps this worker's job; if the client does not recover from it, add {reject}, which gives up that job"
+            ),
+            Self::ForwardedInPart => {
+                "the receiver already has a part of this message, and only a detach makes it discard that part".into()
+            }
+            Self::Loop => format!(
+                "the channel is closed because the sender seems to resend refused messages: 10 in a row had the same size \
+                and address, or 100 in a row were refused; a permitted message restarts the count, and with {reject} \
+                so does a pause of 3 seconds"
+            ),
+            Self::RetriesNacks => format!(
+                "the channel is closed because this library takes a nack for a broken connection and hides the reason; \
+                {reject} would send the nack"
+            ),
+            Self::BlocksConsumer => format!(
+                "the consumer uses a transaction, so this message stays in its prefetch until it commits; if no commit \
+                follows a full prefetch, its channel is closed; raise its prefetch, or add {reject} if it commits on a timer"
+            ),
         }
     }
 }

@@ -21,7 +21,7 @@ mod step;
 #[doc(hidden)]
 pub use ceiling::Ceiling;
 pub(crate) use event::{BrokerLimit, GateEvent, LimitSign, LoginReport, Notice, RelayEvent};
-pub(crate) use hints::{Hints, MissedAnswer, Remedy};
+pub(crate) use hints::{Escalation, Hints, MissedAnswer, Remedy};
 pub(crate) use info::{Credentials, DropFacts, GateInfo, SocketFacts};
 #[doc(hidden)]
 pub use login::{LoginOutcome, LoginRefusal};

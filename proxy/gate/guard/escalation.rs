@@ -6,6 +6,7 @@
 //! MQTT has no such case. A Will is part of its CONNECT, so refusing the Will is refusing that packet.
 
 use super::Guard;
+use crate::contract::Escalation;
 use crate::quirks::libraries::NackHandling;
 
 /// The facts about a refused message.
@@ -37,17 +38,6 @@ pub(crate) struct Circumstances {
     pub(crate) blocks_its_consumer: bool,
 }
 
-/// The measure that sizegate takes in addition to dropping the message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Escalation {
-    /// The transaction is rolled back. AMQP 0-9-1 closes the channel for that.
-    RollBack,
-    /// The link or the channel is closed.
-    Detach,
-    /// The channel or the session is closed, so that the broker keeps the client's jobs.
-    ReturnJobs,
-}
-
 impl Guard {
     /// What a refusal needs beyond the answer to its message; `None` if the answer is enough.
     pub(crate) fn escalation(&self, message: Circumstances) -> Option<Escalation> {
@@ -65,16 +55,16 @@ impl Guard {
             Some(Escalation::ReturnJobs)
         } else if message.is_forwarded_in_part {
             // Only a detach makes every receiver discard the part that it has.
-            Some(Escalation::Detach)
+            Some(Escalation::ForwardedInPart)
         } else if message.is_in_loop {
             // Only a close with 406 is final for kombu and for RabbitMQ's shovel.
-            Some(Escalation::Detach)
+            Some(Escalation::Loop)
         } else if message.would_be_nacked && retries_nacks && !insists_on_reject {
             // The application gets the reason at once, instead of a connection error after several tries.
-            Some(Escalation::Detach)
+            Some(Escalation::RetriesNacks)
         } else if message.blocks_its_consumer && !insists_on_reject {
             // The consumer would get neither a message nor an error.
-            Some(Escalation::Detach)
+            Some(Escalation::BlocksConsumer)
         } else {
             None
         }

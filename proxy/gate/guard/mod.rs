@@ -27,7 +27,7 @@ pub(crate) mod token;
 use std::sync::Arc;
 
 use self::deliveries::DeliveryKinds;
-pub(crate) use self::escalation::{Circumstances, Escalation};
+pub(crate) use self::escalation::Circumstances;
 pub(crate) use self::events::EventQueue;
 pub(crate) use self::excess::{Excess, size_exceeded};
 use self::handshake::HandshakeProgress;

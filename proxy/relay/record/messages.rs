@@ -106,9 +106,11 @@ fn log_refusal(
 
     let verified = || telemetry::verified_selector_for(fields);
     let remedy = hints.remedy.map(|remedy| remedy.hint(&verified()));
+    let selector = || telemetry::selector_for(fields);
+    let escalation = hints.escalation.map(|cause| cause.hint(&selector()));
     let hint = remedy
         .into_iter()
-        .chain(hints.about_close(|| telemetry::selector_for(fields)))
+        .chain(escalation)
         .chain(warning)
         .reduce(|one, other| format!("{one}; {other}"));
     let remarks = RefusalRemarks {

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex};
 
-use gate::internal::Notice;
+use gate::internal::{Escalation, Notice};
 
 use super::blocked::BlockedConnection;
 use super::report::connection_line;
@@ -73,7 +73,8 @@ pub(crate) fn report_notice(
         Notice::JobKept => {
             let kind = ProblemKind::JobKept;
             let error = "it acknowledged a job without waiting for the confirm of its refused result; the job stays in its queue";
-            connection_line!(warn, fields, error, "{kind}");
+            let hint = Escalation::ReturnJobs.hint(&selector_for(fields));
+            connection_line!(warn, fields, error, hint, "{kind}");
             list(kind, error);
         }
         // A broker refuses with an answer, and then again by closing its socket.

@@ -80,11 +80,7 @@ impl Connection {
 
     /// Records a delivery that sizegate has just rejected in a transaction.
     fn refused_in_transaction(&mut self, channel: Channel, delivery: RefusedDelivery) {
-        let blocking = Circumstances {
-            blocks_its_consumer: true,
-            ..Circumstances::default()
-        };
-        if self.guard.escalation(blocking).is_some()
+        if self.escalation_of_uncommitted_reject().is_some()
             && let Some(state) = self.channels.get_mut(channel)
         {
             state.record_refused_delivery(delivery);

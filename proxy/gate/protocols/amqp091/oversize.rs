@@ -8,8 +8,8 @@ use super::connection::Connection;
 use super::incoming::{ContentMethod, IncomingContent};
 use super::returned::{Returned, marked_size};
 use super::texts::{CloseReason, NOT_ALLOWED, single, text};
-use crate::contract::{Hints, MissedAnswer, Recorder, Remedy, Side};
-use crate::guard::{Circumstances, Escalation, Excess};
+use crate::contract::{Escalation, Hints, MissedAnswer, Recorder, Remedy, Side};
+use crate::guard::{Circumstances, Excess};
 use crate::policy::{Action, OnOversize};
 use crate::quirks::libraries::NackHandling;
 use crate::quirks::rabbitmq;
@@ -174,12 +174,15 @@ impl Connection {
             }
         }
 
-        if (incoming.from, action, self.guard.on_oversize())
-            == (Side::Client, Action::Detach, OnOversize::Reject)
-        {
-            let state = self.channels.get(incoming.channel);
-            hints.returns_job = state.and_then(|state| self.escalation(incoming, state))
-                == Some(Escalation::ReturnJobs);
+        let state = self.channels.get(incoming.channel);
+        if let (OnOversize::Reject, Some(state)) = (self.guard.on_oversize(), state) {
+            hints.escalation = match (action, incoming.method, &state.mode) {
+                (Action::Detach, ..) => self.escalation(incoming, state),
+                (Action::Reject, ContentMethod::Deliver(_), ChannelMode::Tx(_)) => {
+                    self.escalation_of_uncommitted_reject()
+                }
+                _ => None,
+            };
         }
 
         let refusal = excess.to_refusal(incoming.from, action, Some(&self.address));
@@ -259,6 +262,14 @@ impl Connection {
             blocks_its_consumer: false,
         };
         self.guard.escalation(publish)
+    }
+
+    /// What the refusal of a delivery in a transaction needs if it blocks its consumer.
+    pub(super) fn escalation_of_uncommitted_reject(&self) -> Option<Escalation> {
+        self.guard.escalation(Circumstances {
+            blocks_its_consumer: true,
+            ..Circumstances::default()
+        })
     }
 
     /// The action on a message over its limit.

@@ -8,8 +8,8 @@ use super::incoming::{IncomingTransfer, txn_id};
 use super::presettled::{How, RESTORED, Rewrite};
 use super::refuse::{Cause, OwnFrame, OwnOutcome, close_for};
 use super::reports::Precision;
-use crate::contract::{Meter, Side};
-use crate::guard::{Circumstances, Escalation, Excess, Guard};
+use crate::contract::{Escalation, Meter, Side};
+use crate::guard::{Circumstances, Excess, Guard};
 use crate::policy::{Action, Limit, OnOversize};
 use crate::walk::{LastFrame, Unfinished};
 
@@ -149,7 +149,7 @@ impl Delivery {
         let action = match (guard.on_oversize(), self.escalation(guard, sender, jobs)) {
             (OnOversize::Close, _) => Action::Close,
             (OnOversize::Detach, _) => Action::Detach,
-            (_, Some(Escalation::Detach | Escalation::ReturnJobs)) => Action::Detach,
+            (_, Some(Escalation::ForwardedInPart | Escalation::ReturnJobs)) => Action::Detach,
             // The rollback follows at the commit. Until then, the receiver must not keep a part.
             (_, Some(Escalation::RollBack)) if self.received_id.is_some() => Action::Detach,
             _ if self.settled || self.answer == RefusalOutcome::Accepted => Action::Drop,

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use super::store::LinkId;
-use crate::contract::{Direction, Hints, MissedAnswer, Recorder, Refusal, Remedy};
+use crate::contract::{Direction, Escalation, Hints, MissedAnswer, Recorder, Refusal, Remedy};
 use crate::guard::Guard;
-use crate::policy::Action;
+use crate::policy::{Action, OnOversize};
 use crate::timer::Timer;
 
 /// The reports of one connection.
@@ -36,24 +36,23 @@ impl Reports {
         &mut self,
         link: LinkId,
         refusal: Refusal,
+        escalation: Option<Escalation>,
         guard: &Guard,
         recorder: &mut Recorder<'_>,
     ) {
         self.finish(link, Precision::LowerBound, guard, recorder);
-        self.waiting.insert(link, (refusal, Hints::default()));
+        let hints = Hints {
+            // In another mode, the operator has chosen the measure.
+            escalation: escalation.filter(|_| guard.on_oversize() == OnOversize::Reject),
+            ..Hints::default()
+        };
+        self.waiting.insert(link, (refusal, hints));
     }
 
     /// Updates the size in the waiting report of a link.
     pub(super) fn grow(&mut self, link: LinkId, size: u64) {
         if let Some((refusal, _)) = self.waiting.get_mut(&link) {
             refusal.size = size;
-        }
-    }
-
-    /// See [`Hints::returns_job`].
-    pub(super) fn returns_job(&mut self, link: LinkId) {
-        if let Some((_, hints)) = self.waiting.get_mut(&link) {
-            hints.returns_job = true;
         }
     }
 

@@ -1,6 +1,8 @@
 //! Refusals for clients that announce py-amqp.
 
 use super::*;
+use crate::contract::Escalation;
+use crate::protocols::tests::support::escalations;
 
 #[test]
 fn py_amqp_gets_a_close_instead_of_a_nack_unless_a_rule_chooses_reject() {
@@ -21,6 +23,8 @@ fn py_amqp_gets_a_close_instead_of_a_nack_unless_a_rule_chooses_reject() {
             [(101, confirmed), (101, Action::Reject)],
             "{version}"
         );
+        let cause = (confirmed == Action::Detach).then_some(Escalation::RetriesNacks);
+        assert_eq!(escalations(&gate), [cause, None]);
     }
 }
 

@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use super::*;
+use crate::contract::Escalation;
+use crate::protocols::tests::support::escalations;
 
 /// Only a receive limit.
 const TERMS: Terms = Terms::DEFAULT.limits([0, 100]);
@@ -118,4 +120,16 @@ fn each_channel_keeps_its_own_wait() {
         gate.sends(Client, nack(channel, 1, false));
         gate.sends_nothing();
     }
+}
+
+#[test]
+fn a_refusal_in_a_transaction_names_what_may_close_the_channel() {
+    let gate = play(TERMS, "prefetch:1 a large:a");
+    assert_eq!(escalations(&gate), [Some(Escalation::BlocksConsumer)]);
+    let chosen = TERMS.actions(&[("user:alice", OnOversize::Reject)]);
+    assert_eq!(escalations(&play(chosen, "prefetch:1 a large:a")), [None]);
+
+    let mut gate = play(Terms::DEFAULT, "publish");
+    gate.feed(Client, &published(101));
+    assert_eq!(escalations(&gate), [Some(Escalation::RollBack)]);
 }

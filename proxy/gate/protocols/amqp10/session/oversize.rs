@@ -15,9 +15,8 @@ use super::super::reports::Precision;
 use super::super::store::LinkKey;
 use super::super::{FollowUp, Halt};
 use super::Session;
-use crate::contract::{Ceiling, NotAccepted, Recorder, Side};
-use crate::guard::Escalation;
-use crate::policy::{Action, OnOversize};
+use crate::contract::{Ceiling, Escalation, NotAccepted, Recorder, Side};
+use crate::policy::Action;
 
 impl Session {
     /// Decides on a frame of a delivery over its limit; `None` if the frame is forwarded.
@@ -34,12 +33,6 @@ impl Session {
         let delivery = self.links[key].delivery();
         cx.shared.reports.grow(link, delivery.size());
         let escalation = delivery.escalation(cx.guard, incoming.from, jobs);
-        if escalation == Some(Escalation::ReturnJobs)
-            && !delivery.is_refused()
-            && cx.guard.on_oversize() == OnOversize::Reject
-        {
-            cx.shared.reports.returns_job(link);
-        }
 
         if incoming.is_last() {
             let precision = match delivery.is_aborted() {

@@ -144,10 +144,13 @@ impl Session {
         let jobs = self.jobs_of(incoming.from);
         let delivery = self.receive(key, incoming, cx)?;
         if let Some((excess, action)) = delivery.judge(cx.guard, incoming.from, jobs) {
+            let escalation = delivery.escalation(cx.guard, incoming.from, jobs);
             let address = self.links[key].address().map(str::as_bytes);
             let report = excess.to_refusal(incoming.from, action, address);
             let link = cx.link_id(key);
-            cx.shared.reports.begin(link, report, cx.guard, recorder);
+            cx.shared
+                .reports
+                .begin(link, report, escalation, cx.guard, recorder);
         } else if delivery.action().is_none() {
             return Ok(None);
         }

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 pub(crate) use self::harness::Harness;
 use crate::contract::{
-    Ending, GateEvent, Hints, LoginOutcome, LoginReport, Meter, Notice, Recorder, Refusal,
-    RelayGate, Report, ShutdownCommand, Side, SocketFacts, Step,
+    Ending, Escalation, GateEvent, Hints, LoginOutcome, LoginReport, Meter, Notice, Recorder,
+    Refusal, RelayGate, Report, ShutdownCommand, Side, SocketFacts, Step,
 };
 use crate::internal::{
     ALL_PROTOCOLS, AmqpSize, ClientRule, ClientRules, JudgedMessage, Observer, PolicyOptions,
@@ -266,6 +266,11 @@ impl TestGate {
 /// The remedy for each refusal so far.
 pub(crate) fn remedies(harness: &Harness) -> Vec<Option<Remedy>> {
     Vec::from_iter(harness.hints().iter().map(|hints| hints.remedy))
+}
+
+/// Why each refusal has needed more than its answer.
+pub(crate) fn escalations(harness: &Harness) -> Vec<Option<Escalation>> {
+    Vec::from_iter(harness.hints().iter().map(|hints| hints.escalation))
 }
 
 /// Rules from their selectors and their values.

@@ -1,7 +1,9 @@
 //! Transactions with a refused message, and the link to the coordinator.
 
 use super::*;
+use crate::contract::Escalation;
 use crate::protocols::amqp10::transactions::MAX_FAILED;
+use crate::protocols::tests::support::escalations;
 
 const CONTROL: Handle = Handle(3);
 const COMMIT: &[u8] = &[0x42];
@@ -266,4 +268,27 @@ fn a_request_to_the_coordinator_is_not_counted_as_a_message() {
     raw.passes(Side::Client, &within(b"t", first(0), 10));
     raw.passes(Side::Client, &discharge(first(1), b't', COMMIT));
     assert_eq!(raw.gate.meter.messages, [[1, 0, 0], [0; 3]]);
+}
+
+#[test]
+fn a_refusal_names_why_it_does_more_than_reject() {
+    let in_two_parts = [transfer(more(first(0)), 60), transfer(next(), 60)].concat();
+    for (on_oversize, frames, cause) in [
+        (OnOversize::Reject, transfer(first(0), 101), None),
+        (
+            OnOversize::Reject,
+            within(b"t", first(0), 101),
+            Some(Escalation::RollBack),
+        ),
+        (
+            OnOversize::Reject,
+            in_two_parts.clone(),
+            Some(Escalation::ForwardedInPart),
+        ),
+        (OnOversize::Detach, in_two_parts, None),
+    ] {
+        let mut raw = with_coordinator(on_oversize);
+        raw.sends(Side::Client, &frames);
+        assert_eq!(escalations(&raw.gate), [cause]);
+    }
 }
