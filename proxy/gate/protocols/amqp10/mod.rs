@@ -21,12 +21,14 @@
 //! | hide the gap | `translate` | maps the delivery-ids of the two sides |
 //! | | `windows`, `credit` | give the sender back what the dropped frames and deliveries have used |
 //! | | `rewrite` | writes these numbers into frames |
+//! | in a shutdown | `dynamic_nodes` | finds the consumers of temporary queues |
 //! | on request | `presettled` | carries out `--presettled unsettled` |
 
 mod answer;
 mod connection;
 mod credit;
 mod delivery;
+mod dynamic_nodes;
 mod head;
 mod incoming;
 mod link;

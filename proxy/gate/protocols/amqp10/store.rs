@@ -30,11 +30,12 @@ pub(super) struct LinkId {
 impl<T, const MAX: usize> Store<T, MAX> {
     /// Adds a value; `None` if the store is full.
     pub(super) fn insert(&mut self, value: T) -> Option<Key<MAX>> {
-        if self.0.capacity() == 0 {
-            // Most stores never get a second value.
-            self.0.reserve_exact(1);
+        if self.0.len() == MAX {
+            return None;
         }
-        (self.0.len() < MAX).then(|| Key(self.0.insert(value)))
+        // Most stores never get a second value, so the first one gets no spare room.
+        self.0.reserve_exact(self.next_growth());
+        Some(Key(self.0.insert(value)))
     }
 
     pub(super) fn remove(&mut self, key: Key<MAX>) -> T {
@@ -49,6 +50,19 @@ impl<T, const MAX: usize> Store<T, MAX> {
     /// The value, if there is exactly one.
     pub(super) fn only(&self) -> Option<&T> {
         (self.0.len() == 1).then(|| self.values().next())?
+    }
+
+    /// The values for which it has taken memory. That doubles when it is full, and never shrinks.
+    pub(super) fn capacity(&self) -> usize {
+        self.0.capacity()
+    }
+
+    /// By how much the next [`Store::insert`] raises that.
+    pub(super) fn next_growth(&self) -> usize {
+        match self.0.len() == self.capacity() {
+            true => self.capacity().max(1),
+            false => 0,
+        }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -88,8 +102,9 @@ impl<T, const MAX: usize> IndexMut<Key<MAX>> for Store<T, MAX> {
     }
 }
 
-/// The most sessions of a connection.
-pub(super) const MAX_SESSIONS: usize = 1_024;
+/// The most sessions of a connection. Each side can begin one on each of its 65,536 channels.
+pub(super) const MAX_SESSIONS: usize = 1 << 17;
 
-/// The most links of a session.
-pub(super) const MAX_LINKS: usize = 4_096;
+/// The most links of a connection, and so of a session. What counts is the [capacity](Store::capacity) of its sessions.
+/// The tests have a lower ceiling, because this one takes over a gigabyte.
+pub(super) const MAX_LINKS: usize = if cfg!(test) { 1 << 18 } else { 1 << 22 };

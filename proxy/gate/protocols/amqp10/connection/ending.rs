@@ -1,7 +1,5 @@
 //! Ends a connection: sends each side a close, and waits for the broker's answer.
 
-use std::collections::BTreeSet;
-
 use parsers::Parsed;
 use parsers::amqp10::{Descriptor, Fault, Malformed, condition, frame_header, performative};
 
@@ -126,13 +124,14 @@ impl Connection {
         !self.guard.is_unread() && self.sessions.values().any(holds)
     }
 
-    /// Finds the links that receive from a node that another link has created. JMS creates a temporary queue with a
-    /// sender in a session of its own.
-    pub(super) fn mark_dynamic_links(&mut self) {
-        let nodes = self.sessions.values().flat_map(|it| it.dynamic_nodes());
-        let nodes = BTreeSet::from_iter(nodes.map(String::from));
+    /// Finds the links that receive from a node that another link has created. Later links are marked at their attach.
+    fn mark_dynamic_links(&mut self) {
+        let nodes = &mut self.shared.dynamic_nodes;
+        for session in self.sessions.values() {
+            session.list_dynamic(nodes);
+        }
         for session in self.sessions.values_mut() {
-            session.mark_dynamic(&nodes);
+            session.mark_dynamic(nodes);
         }
     }
 

@@ -157,9 +157,6 @@ impl Connection {
             }
             (Descriptor::Attach, Some(at)) => {
                 let next = self.with_session(at, |session, cx| session.attach(from, &body, cx));
-                if from == Side::Client && self.guard.job_supply.is_watched() {
-                    self.mark_dynamic_links();
-                }
                 if from == Side::Broker
                     && let Some(limit) = broker_limit::advertised(&body, &self.sessions[at])
                 {
@@ -198,7 +195,7 @@ impl Connection {
                 self.end_session(from, header.channel, recorder);
             }
             (Descriptor::Close, _) => {
-                let outcomes = self.unsettled_deliveries();
+                let outcomes = self.shared.unsettled;
                 if self.shared.waits_for_outcomes(from, outcomes, broker) {
                     return Err(Halt::Wait);
                 }
@@ -327,9 +324,11 @@ impl Connection {
 
     fn end_session(&mut self, from: Side, channel: Channel, recorder: &mut Recorder<'_>) {
         if let Some(at) = self.sides.of_mut(from).channels.remove(&channel)
-            && self.sessions[at].end(from, recorder)
+            && self.with_session(at, |session, _| session.end(from, recorder))
         {
-            self.sessions.remove(at);
+            let session = self.sessions.remove(at);
+            self.shared.link_capacity -= session.link_capacity();
+            self.shared.unsettled -= session.unsettled();
         }
     }
 

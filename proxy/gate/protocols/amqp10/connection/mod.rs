@@ -17,6 +17,7 @@ use parsers::amqp10::{Channel, encode};
 
 pub(super) use self::context::Context;
 use self::handshake::HandshakeChoices;
+use super::dynamic_nodes::DynamicNodes;
 use super::pending_close::PendingClose;
 use super::presettled::PresettledState;
 use super::reports::Reports;
@@ -57,12 +58,17 @@ pub(super) struct Shared {
     pub(super) advertised: Option<u64>,
     /// Whether the client's pre-settled deliveries are sent to the broker unsettled, and restored later.
     pub(super) unsettles: bool,
+    /// The number of such deliveries without an outcome, in all sessions.
+    unsettled: u64,
     /// What is waiting because of such deliveries.
     pub(super) presettled: PresettledState,
     pub(super) transactions: FailedTransactions,
     pub(super) reports: Reports,
     /// The bytes of settled deliveries that were dropped since the broker last answered a detach.
     pub(super) lost_after_detach: u32,
+    /// The sum of [`Session::link_capacity`]; at most [`MAX_LINKS`](super::store::MAX_LINKS).
+    pub(super) link_capacity: usize,
+    pub(super) dynamic_nodes: DynamicNodes,
 }
 
 /// One side of the connection.
@@ -167,7 +173,10 @@ impl Connection {
             shared: &mut self.shared,
             exceeded: None,
         };
-        let result = handle(&mut self.sessions[key], &mut cx);
+        let session = &mut self.sessions[key];
+        let in_others = cx.shared.unsettled - session.unsettled();
+        let result = handle(session, &mut cx);
+        cx.shared.unsettled = in_others + session.unsettled();
         if let Some(ceiling) = cx.exceeded {
             self.too_many(ceiling);
         }
@@ -179,11 +188,6 @@ impl Connection {
         from == Side::Broker
             && self.shared.presettled.has_new_credit()
             && self.sides.broker.stream.to_send.len() <= walk::MAX_TO_SEND
-    }
-
-    /// The number of pre-settled deliveries without an outcome.
-    fn unsettled_deliveries(&self) -> u64 {
-        self.sessions.values().map(Session::unsettled).sum()
     }
 
     /// Whether the stream of a side waits until the receiver of its next frame renews the window.
@@ -296,9 +300,11 @@ impl FrameHandler for Connection {
 
     fn has_read_all(&mut self, from: Side) {
         if self.has_credit_to_send(from) && self.sides.client.stream.to_send.is_empty() {
-            self.shared.presettled.credit_sent();
-            for key in Vec::from_iter(self.sessions.iter().map(|(key, _)| key)) {
-                self.with_session(key, Session::send_new_credit);
+            for key in self.shared.presettled.take_new_credit() {
+                // The session may have ended since.
+                if self.sessions.find(key).is_some() {
+                    self.with_session(key, Session::send_new_credit);
+                }
             }
         }
     }
@@ -340,8 +346,7 @@ impl FrameHandler for Connection {
 
     fn after_step(&mut self, meter: &mut Meter) {
         if self.shared.unsettles {
-            let unsettled = self.unsettled_deliveries();
-            self.shared.presettled.count(unsettled, meter);
+            self.shared.presettled.count(self.shared.unsettled, meter);
         }
     }
 

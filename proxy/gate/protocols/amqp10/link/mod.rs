@@ -13,7 +13,8 @@ use self::limit::{LinkLimit, link_limit, named_address, named_limit};
 use super::credit::LinkCredit;
 use super::delivery::Delivery;
 use super::refuse::Cause;
-use crate::contract::{BrokerLimit, LimitSign, Limits, PerSide, Side};
+use crate::contract::{BrokerLimit, LimitSign, Limits, PerSide, SIDES, Side};
+use crate::hash::hash_of;
 use crate::text::cut;
 
 /// A link that at least one side has attached.
@@ -134,6 +135,12 @@ impl Link {
         self.sender == sender(side, attach.role)
             && *self.name == *attach.name
             && !self.attached.of(side)
+    }
+
+    /// The [`attach_hash`] of the answer that it awaits; none once both sides have attached it.
+    pub(super) fn awaited_attach(&self) -> Option<u64> {
+        let side = SIDES.into_iter().find(|side| !self.attached.of(*side))?;
+        Some(hash_of((side, self.sender, &*self.name)))
     }
 
     /// The max-message-size to advertise to its sender, if that is less than the receiver's.
@@ -311,6 +318,11 @@ impl Link {
     pub(super) fn is_gone(&self) -> bool {
         self.handles.client.is_none() && self.handles.broker.is_none()
     }
+}
+
+/// A hash of all that [`Link::is_answered_by`] compares.
+pub(super) fn attach_hash(side: Side, attach: &Attach<'_>) -> u64 {
+    hash_of((side, sender(side, attach.role), attach.name))
 }
 
 /// The sender of a link that `side` has attached in this role.

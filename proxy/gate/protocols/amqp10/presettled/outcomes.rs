@@ -3,10 +3,12 @@
 //! A client's detach, end or close waits for them for up to a second, because later outcomes could not be
 //! counted. All settlements that arrive together lead to one flow.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use parsers::amqp10::{DeliveryState, delivery_state};
 
+use super::super::store::SessionKey;
 use super::metrics::{PresettledOutcome, UNSETTLED};
 use super::unsettled::Settled;
 use crate::contract::{Meter, NotAccepted, Recorder};
@@ -17,8 +19,8 @@ use crate::timer::Timer;
 pub(in super::super) struct PresettledState {
     /// Deliveries without an outcome, as last counted in the metrics.
     counted: u64,
-    /// Whether a session may have new credit to send.
-    has_new_credit: bool,
+    /// The sessions that may have new credit to send.
+    with_new_credit: BTreeSet<SessionKey>,
     /// Whether a detach, an end or a close waits for outcomes.
     delays_close: bool,
     /// Runs while it waits.
@@ -28,17 +30,17 @@ pub(in super::super) struct PresettledState {
 }
 
 impl PresettledState {
-    /// Records that settlements have released credit.
-    pub(in super::super) fn release_credit(&mut self) {
-        self.has_new_credit = true;
+    /// Records that settlements have released credit in a session.
+    pub(in super::super) fn release_credit(&mut self, session: SessionKey) {
+        self.with_new_credit.insert(session);
     }
 
     pub(in super::super) fn has_new_credit(&self) -> bool {
-        self.has_new_credit
+        !self.with_new_credit.is_empty()
     }
 
-    pub(in super::super) fn credit_sent(&mut self) {
-        self.has_new_credit = false;
+    pub(in super::super) fn take_new_credit(&mut self) -> BTreeSet<SessionKey> {
+        std::mem::take(&mut self.with_new_credit)
     }
 
     /// Updates the metric of deliveries without an outcome.

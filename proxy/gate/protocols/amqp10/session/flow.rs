@@ -260,7 +260,8 @@ impl Session {
     fn release_credit(&mut self, key: LinkKey, deliveries: u64, cx: &mut Context<'_>) {
         self.links[key].settle(deliveries);
         self.links_with_new_credit.push(key);
-        cx.shared.presettled.release_credit();
+        let session = cx.link_id(key).session;
+        cx.shared.presettled.release_credit(session);
     }
 
     /// Rejects the commits whose rollbacks the broker answers with this disposition.

@@ -3,10 +3,10 @@
 use parsers::amqp10::{Attach, Handle, Performative, Role, encode};
 
 use super::super::connection::Context;
-use super::super::link::Link;
+use super::super::link::{Link, attach_hash};
 use super::super::refuse::OwnFrame;
 use super::super::rewrite::patched;
-use super::super::store::MAX_LINKS;
+use super::super::store::{LinkKey, MAX_LINKS};
 use super::super::{Halt, unexpected};
 use super::{RetiredLink, Session};
 use crate::contract::{Ceiling, Recorder, Side};
@@ -26,18 +26,18 @@ impl Session {
             return Err(unexpected(&body.header));
         }
 
-        let known = self
-            .links
-            .iter()
-            .find_map(|(key, link)| link.is_answered_by(from, &attach).then_some(key));
-        let Some(key) = known.or_else(|| self.links.insert(Link::new(from, &attach))) else {
-            return Err(cx.too_many(Ceiling::new("links", MAX_LINKS)));
-        };
-
+        let key = self.link_for(from, &attach, cx)?;
         self.retired.of_mut(from).remove(&handle);
         self.handles.of_mut(from).insert(handle, key);
         let link = &mut self.links[key];
         link.attach(from, &attach, cx.guard.limits());
+        if let Some(awaited) = link.awaited_attach() {
+            self.unanswered.add(awaited, key);
+        }
+        if cx.guard.job_supply.is_watched() {
+            cx.shared.dynamic_nodes.learn(link);
+            cx.shared.dynamic_nodes.mark(link);
+        }
         if let Some(cause) = link.closed_for().cloned() {
             // sizegate detached the link before this side answered the attach.
             self.send(from.other(), OwnFrame::Detach(handle, cause), cx);
@@ -76,6 +76,30 @@ impl Session {
         }
     }
 
+    /// The link that an attach answers, or else a new one.
+    fn link_for(
+        &mut self,
+        from: Side,
+        attach: &Attach<'_>,
+        cx: &mut Context<'_>,
+    ) -> Result<LinkKey, Halt> {
+        let hash = attach_hash(from, attach);
+        let is_answered = |key: &LinkKey| self.links[*key].is_answered_by(from, attach);
+        let answered = self.unanswered.awaiting(hash).find(is_answered);
+        if let Some(key) = answered {
+            self.unanswered.remove(hash, key);
+            return Ok(key);
+        }
+
+        let capacity = cx.shared.link_capacity + self.links.next_growth();
+        if capacity > MAX_LINKS {
+            return Err(cx.too_many(Ceiling::new("links", MAX_LINKS)));
+        }
+        cx.shared.link_capacity = capacity;
+        let key = self.links.insert(Link::new(from, attach));
+        Ok(key.expect("a session has no more links than its connection"))
+    }
+
     /// The link with this handle of the broker, if the client sends on it and sizegate has not detached it.
     pub(in super::super) fn link_to_broker(&self, handle: Handle) -> Option<&Link> {
         let link = &self.links[self.key(Side::Broker, handle)?];
@@ -108,6 +132,9 @@ impl Session {
         let address = cause.as_ref().and(link.address()).map(Box::from);
         if link.is_gone() {
             let link = self.links.remove(key);
+            if let Some(awaited) = link.awaited_attach() {
+                self.unanswered.remove(awaited, key);
+            }
             let deliveries = self.deliveries.of_mut(sender);
             deliveries.lose(key, &link, recorder);
             match &mut deliveries.translator {
@@ -122,7 +149,7 @@ impl Session {
         };
         if sender == from {
             let retired = self.retired.of_mut(from);
-            if retired.len() >= MAX_LINKS {
+            if retired.len() >= MAX_RETIRED {
                 retired.pop_first();
             }
             let link = RetiredLink {
@@ -137,3 +164,6 @@ impl Session {
         Err(Halt::drop(len))
     }
 }
+
+/// The most handles of detached links on which a side's late transfers are tolerated.
+const MAX_RETIRED: usize = 4_096;

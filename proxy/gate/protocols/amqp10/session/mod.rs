@@ -5,11 +5,13 @@ mod links;
 mod oversize;
 mod stopping;
 mod transfer;
+mod unanswered;
 
 use std::collections::BTreeMap;
 
 use parsers::amqp10::{Begin, Channel, Handle};
 
+use self::unanswered::UnansweredLinks;
 use super::connection::Context;
 use super::link::Link;
 use super::presettled::{Unsettled, note};
@@ -28,6 +30,7 @@ pub(super) struct Session {
     /// The deliveries of each direction, by their sender.
     deliveries: PerSide<Deliveries>,
     links: Store<Link, MAX_LINKS>,
+    unanswered: UnansweredLinks,
     /// The link of each handle, for each side.
     handles: PerSide<BTreeMap<Handle, LinkKey>>,
     /// Frames that wait for the begin of the side in whose name they are sent.
@@ -35,7 +38,7 @@ pub(super) struct Session {
     /// The links on which the client may need a flow with new credit.
     links_with_new_credit: Vec<LinkKey>,
     /// The handles of senders that have answered sizegate's detach, until they are attached again. rhea
-    /// still sends its queued transfers. At most [`MAX_LINKS`] for each side.
+    /// still sends its queued transfers. At most `MAX_RETIRED` for each side.
     retired: PerSide<BTreeMap<Handle, RetiredLink>>,
     /// The answers to commits that became rollbacks, with the broker's delivery-id of each.
     rollbacks: Vec<(u32, OwnFrame)>,
@@ -101,6 +104,11 @@ impl Session {
         for link in self.links.values_mut() {
             link.update_limit(limits);
         }
+    }
+
+    /// The links for which it has taken memory.
+    pub(super) fn link_capacity(&self) -> usize {
+        self.links.capacity()
     }
 
     /// Whether a side has begun the session.

@@ -2,11 +2,10 @@
 //!
 //! A link without credit keeps its unsettled deliveries, whereas a detach would return them.
 
-use std::collections::BTreeSet;
-
 use parsers::amqp10::Flow;
 
 use super::super::connection::Context;
+use super::super::dynamic_nodes::DynamicNodes;
 use super::super::link::Link;
 use super::Session;
 use crate::contract::Side;
@@ -37,20 +36,14 @@ impl Session {
             .any(|link| link.expects_lasting_jobs() && link.may_deliver())
     }
 
-    /// The addresses of the nodes that the broker has created for its links.
-    pub(in super::super) fn dynamic_nodes(&self) -> impl Iterator<Item = &str> {
-        self.open_links()
-            .filter(|link| link.is_dynamic())
-            .filter_map(Link::address)
+    /// Adds the nodes that the broker has created for its links.
+    pub(in super::super) fn list_dynamic(&self, nodes: &mut DynamicNodes) {
+        self.open_links().for_each(|link| nodes.learn(link));
     }
 
     /// Marks the links that receive from these nodes.
-    pub(in super::super) fn mark_dynamic(&mut self, nodes: &BTreeSet<String>) {
-        for link in self.links.values_mut() {
-            if link.carries(Side::Broker) && link.address().is_some_and(|it| nodes.contains(it)) {
-                link.set_dynamic();
-            }
-        }
+    pub(in super::super) fn mark_dynamic(&mut self, nodes: &DynamicNodes) {
+        self.links.values_mut().for_each(|link| nodes.mark(link));
     }
 
     /// Takes the broker's credit back, and returns whether that was possible. A flow needs the begin of both sides.

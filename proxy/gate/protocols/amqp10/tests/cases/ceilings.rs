@@ -1,8 +1,10 @@
-//! A full frame, and the full tables of a session.
+//! A full frame, and the full tables of a connection.
 
 use super::*;
+use crate::contract::Ceiling;
 use crate::contract::Side::{Broker, Client};
 use crate::protocols::Advertise;
+use crate::protocols::amqp10::store::{MAX_LINKS, MAX_SESSIONS};
 
 #[test]
 fn an_attach_without_room_for_the_limit_is_unchanged_and_advertises_nothing() {
@@ -71,4 +73,77 @@ fn late_transfers_are_tolerated_on_4096_detached_links() {
         &transfer(on(Handle(100), first(4_098)), 1),
         &close(),
     );
+}
+
+#[test]
+fn each_side_can_begin_a_session_on_each_of_its_channels_and_no_more() {
+    let mut raw = Raw::begun(Terms::USUAL.open(), Start::USUAL, None);
+    for (side, used) in [(Client, CLIENT), (Broker, BROKER)] {
+        let free = (0..=u16::MAX).map(Channel).filter(|it| *it != used);
+        raw.passes(
+            side,
+            &Vec::from_iter(free.flat_map(|it| begin(it, None, 1))),
+        );
+    }
+
+    // A session that only one side has ended still counts.
+    let again = [end(Channel(0)), begin(Channel(0), None, 1)].concat();
+    raw.passes(Client, &again);
+    assert_eq!(raw.gate.gate.info().exceeded, None);
+    raw.sends(Client, &again);
+    let exceeded = raw.gate.gate.info().exceeded;
+    assert_eq!(exceeded, Some(Ceiling::new("sessions", MAX_SESSIONS)));
+}
+
+#[test]
+fn the_last_of_65536_links_has_its_limit_whatever_the_order_of_the_answers() {
+    let terms = Terms::with(OnOversize::Detach);
+    let mut raw = Raw::begun(terms.open(), terms.into(), None);
+    let names = Vec::from_iter((0..65_536).map(|number| number.to_string()));
+    let links = (0..).zip(&names);
+    let links =
+        Vec::from_iter(links.map(|(handle, name)| link(name, Handle(handle), Role::Sender)));
+    let attaches = links.iter().flat_map(|it| attach(CLIENT, it));
+    raw.passes(Client, &Vec::from_iter(attaches));
+    let answers = links
+        .iter()
+        .rev()
+        .flat_map(|it| attach(BROKER, &answer(it)));
+    raw.passes(Broker, &Vec::from_iter(answers));
+
+    let last = Handle(65_535);
+    raw.sends(Client, &transfer(on(last, first(0)), 101));
+    raw.assert_detached(last);
+}
+
+/// A session keeps the memory of its detached links until it ends.
+#[test]
+fn the_links_of_all_sessions_share_one_ceiling_until_their_session_ends() {
+    let fill = |raw: &mut Raw, channel| {
+        raw.passes(Client, &begin(channel, None, 1));
+        let handles = (0..MAX_LINKS as u32 / 2).map(Handle);
+        let attaches = handles
+            .clone()
+            .flat_map(|it| attach(channel, &link("l", it, Role::Sender)));
+        let detaches = handles.flat_map(|it| detach(channel, it));
+        raw.passes(Client, &Vec::from_iter(attaches.chain(detaches)));
+    };
+    let mut raw = Raw::begun(Terms::USUAL.open(), Start::USUAL, None);
+    let (ended, theirs) = (Channel(10), Channel(20));
+    fill(&mut raw, ended);
+    raw.passes(
+        Broker,
+        &[begin(theirs, Some(ended), 1), end(theirs)].concat(),
+    );
+    raw.passes(Client, &end(ended));
+    fill(&mut raw, Channel(11));
+    fill(&mut raw, Channel(12));
+
+    raw.becomes(
+        Client,
+        &attach(CLIENT, &link("l", OUT, Role::Sender)),
+        &close(),
+    );
+    let exceeded = raw.gate.gate.info().exceeded;
+    assert_eq!(exceeded, Some(Ceiling::new("links", MAX_LINKS)));
 }

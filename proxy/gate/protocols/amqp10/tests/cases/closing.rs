@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::*;
-use crate::contract::{Ceiling, Ending, Reason, ShutdownCommand};
+use crate::contract::{Ending, Reason, ShutdownCommand};
 
 /// Condition and description of the last frame, which is a close.
 fn reason(octets: &[u8]) -> (String, String) {
@@ -325,28 +325,5 @@ fn bytes_after_a_close_are_forwarded_only_while_observing() {
     for side in SIDES {
         Raw::start(Terms::DRY_RUN).passes(side, &bytes);
         Raw::start(Start::USUAL).becomes(side, &bytes, &close());
-    }
-}
-
-#[test]
-fn too_many_sessions_or_links_close_the_connection_and_name_the_ceiling() {
-    for (name, limit) in [("sessions", 1_024), ("links", 4_096)] {
-        let mut raw = Raw::begun(Terms::USUAL.open(), Start::USUAL, None);
-        raw.passes(Side::Client, &attach(CLIENT, &link("l", OUT, Role::Sender)));
-        let another = |nth: u16| match name {
-            "sessions" => begin(Channel(10 + nth), None, 1),
-            _ => attach(
-                CLIENT,
-                &link("l", Handle(10 + u32::from(nth)), Role::Sender),
-            ),
-        };
-        for nth in 1..limit {
-            raw.passes(Side::Client, &another(nth));
-        }
-        raw.becomes(Side::Client, &another(limit), &close());
-        assert_eq!(
-            raw.gate.gate.info().exceeded,
-            Some(Ceiling::new(name, limit.into()))
-        );
     }
 }
