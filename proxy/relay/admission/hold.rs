@@ -20,7 +20,8 @@ pub(super) struct Hold {
     since: Instant,
     /// How long it may last.
     timeout: Duration,
-    /// When it was last held for more than the claims of other logins; `since` if it never was.
+    /// When the client last had to wait for more than logins that the broker may still refuse; `since` if it never had
+    /// to.
     last_certain: Instant,
     obstacle: Obstacle,
     is_reported: bool,
@@ -87,7 +88,8 @@ impl Hold {
         self.since.elapsed() >= self.timeout
     }
 
-    /// Which shortage the next request may ignore. Logins that the broker never accepts must not keep a client out.
+    /// Whether the next request may exceed a connection limit. Logins that the broker never accepts, such as those with
+    /// a wrong password, must not keep this client out.
     pub(super) fn leniency(&self) -> Leniency {
         match self.last_certain.elapsed() > self.timeout / 2 {
             true => Leniency::OverClaims,

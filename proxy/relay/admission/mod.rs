@@ -1,9 +1,10 @@
 //! The one machine that owns a login under `--deny`, `--connections` and `--rate`. Only it remembers a denial.
 //!
-//! A client asks twice, because its names mean little until the broker has accepted them. With its names it only claims
-//! its places. Once it is accepted it takes them, and gets a pacer for its rates. While a request fails, the client is
-//! *held*: none of its further frames reaches the broker, and in the first request not even the one with its names.
-//! In the second request, the broker's answer waits too, so that the client gets neither credit nor a message.
+//! A client asks twice, because its names mean little until the broker has accepted them. The first request only
+//! reserves a connection under each limit. The second one makes that final, and starts the client's rates. While a
+//! request fails, the client is *held*: none of its further frames reaches the broker, and in the first request not
+//! even the one with its names. In the second request, the broker's answer waits too, so that the client gets neither
+//! credit nor a message.
 //!
 //! An AMQP client sends its password before its last names. If the broker refuses that password, a denied client waits
 //! for the refusal instead. Holding the password itself would make libraries take a denial for a wrong one, and give up.
@@ -49,7 +50,7 @@ pub(super) struct Admission {
     state: AdmissionState,
     /// One for each connection limit that applies to the client.
     places: Vec<Place>,
-    /// The steps that wait for a request: the client's with its names, and the broker's with its answer.
+    /// The frames that wait for a request: the client's with its names, and the broker's with its answer.
     kept: PerSide<Option<KeptStep>>,
     /// Whether a dry run has reported a rule of `--deny`.
     has_reported_denial: bool,
@@ -86,15 +87,16 @@ enum Deferred {
     Nothing,
     /// A rate will apply. It cannot charge messages before that answer, and each new connection would bring free ones.
     Messages,
-    /// The answer may lead to a hold. A consumer that has attached by then would take messages from its queue.
+    /// The answer may show that the client has to wait. A consumer that has attached by then would take messages from
+    /// its queue.
     Everything,
 }
 
-/// A step that the gate has taken, and that the forwarder has not begun.
+/// A decision on a frame that waits. The frame cannot be decided on again, because its names have been recorded.
 #[derive(Debug)]
 struct KeptStep {
     step: Step,
-    /// The bytes that the gate injects in this step.
+    /// The bytes that sizegate sends with this decision.
     inject: Vec<u8>,
 }
 
@@ -143,7 +145,8 @@ impl Admission {
         }
     }
 
-    /// Makes the request that is due, and ends a hold that has lasted too long. Call this when both directions wait.
+    /// Makes the request that is due, and rejects a client that has waited too long. Call this when both directions
+    /// wait.
     #[inline]
     pub(super) fn advance<S: Socket>(
         &mut self,
@@ -161,7 +164,8 @@ impl Admission {
             }
         }
 
-        // The connection or the program ends, so the places are free for others, and waiting is pointless.
+        // The connection or the program ends. The client must no longer count against other clients, and its waiting is
+        // pointless.
         let is_ending = parts.closing.is_draining() || parts.closing.is_lingering();
         if is_ending {
             self.places = Vec::new();
@@ -181,13 +185,14 @@ impl Admission {
         }
     }
 
-    /// Whether the forwarder has to ask before and after each step of this side.
+    /// Whether the next frame of this side may have to wait, so that the forwarder has to ask before and after each
+    /// one.
     #[inline]
     pub(super) fn watches(&self, from: Side) -> bool {
         self.kept.of(from).is_some() || !self.is_decided()
     }
 
-    /// What the gate may be shown of a side's input.
+    /// How much of a side's input may be decided on now.
     pub(super) fn gate_input(
         &mut self,
         from: Side,
@@ -213,7 +218,8 @@ impl Admission {
         }
     }
 
-    /// Keeps a step that has made a request due. Returns the step to take now.
+    /// Keeps a frame back if it has made a request due, so that the other peer does not get it too early. Returns what
+    /// to do now.
     pub(super) fn review(
         &mut self,
         from: Side,
@@ -356,7 +362,7 @@ impl Admission {
 
         match self.ask(policy, leniency, parts, record) {
             Ok(mut grant) => {
-                // A dry run reports the hold that it has skipped. It does so once, in the second request.
+                // A dry run reports that the client would have had to wait. It does so once, in the second request.
                 if let Some(rule) = grant.exceeded.take() {
                     let event = QuotaEvent::new(Restraint::Held, rule, policy.mode());
                     record.restrained(&event, parts.gate);
@@ -390,7 +396,8 @@ impl Admission {
         }
     }
 
-    /// Gives a client that is not held its places and rates under new rules. It keeps its connection, even over a limit.
+    /// Applies new connection limits and rates to a client that is not waiting. It keeps its connection, even over a
+    /// limit.
     fn apply_leniently<S: Socket>(
         &mut self,
         policy: &Policy,
@@ -446,7 +453,7 @@ impl Admission {
             Standing::Claimed => AdmissionState::Claimed(deferred),
             Standing::Accepted => AdmissionState::Admitted,
         };
-        // The old places are freed only now, so that no other client can take them in between.
+        // The client gives up its earlier count only now, so that no other client can take its connection in between.
         self.places = grant.places;
 
         let pacer = parts.directions.pacer();

@@ -1,4 +1,4 @@
-//! Looks a client up in the tables that all connections share: its debts, its places and its rates.
+//! Decides whether a login may proceed under `--connections` and `--rate`, by the tables that all connections share.
 
 use std::hash::BuildHasher;
 use std::sync::Arc;
@@ -39,7 +39,8 @@ pub(super) struct Grant {
 }
 
 impl Request<'_> {
-    /// The places and the rates for the client's standing. Fails if it has to wait for a debt or a place.
+    /// Counts the client under its connection limits, and finds its rates. Fails if a limit is reached, or if its
+    /// earlier connections have sent far more than their rate.
     pub(super) fn grant(&self) -> Result<Grant, Obstacle> {
         let standing = self.gate.info().standing;
         let mut grant = Grant::default();
@@ -52,21 +53,23 @@ impl Request<'_> {
         if let Some(who) = names.identities.first() {
             self.record_origin(&shares, who);
         }
-        // A debt holds only the login. By its second request, a client may have released a backlog itself.
+        // Only the login waits for what earlier connections have sent. Once the broker has accepted it, the client may
+        // have sent a backlog and left, and waiting for that backlog would lose its remaining messages.
         if self.is_login && self.leniency != Leniency::Always {
             self.check_debts()?;
         }
 
         grant.awaits_vhost = self.may_be_held_in_later_vhost(&shares);
 
-        // A client whose new connection replaces its old one needs only one place for both.
+        // An MQTT client that reconnects counts once. Its old connection would otherwise keep it out.
         let holder = self.usage.holder(&names).unwrap_or(self.connection());
         let is_accepted = standing == Standing::Accepted;
 
         for (quota, owner) in shares {
             if quota.kind != QuotaKind::Connections {
                 grant.has_rates = true;
-                // Anybody can send a name, so its owner is charged nothing until the broker has accepted it.
+                // Any client can send another's name, and would use up that name's rate. So only an accepted client is
+                // charged.
                 if is_accepted {
                     grant.rates.push(self.rate(quota, owner, &names));
                 }
@@ -93,10 +96,11 @@ impl Request<'_> {
         Ok(grant)
     }
 
-    /// Fails while the client, or a loop at its address, has much debt from earlier connections.
+    /// Fails while earlier connections are over a minute ahead of their rate. These are the client's own, or those of
+    /// several client ids at its IP address, which may be one client that changes its id.
     fn check_debts(&self) -> Result<(), Obstacle> {
-        // RabbitMQ will move an AMQP 1.0 client to its default vhost, where its debts have arisen. A hold after that
-        // answer would come too late: the client would have credit, and would lose the messages that use it.
+        // RabbitMQ will move an AMQP 1.0 client to its default vhost, where its earlier connections were charged. The
+        // login has to wait before that answer, because each new connection would otherwise get past the rate.
         let mut names = self.names();
         if names.later_vhost.is_some() && self.record.awaits_rabbitmq() {
             names.foresee_rabbitmq();
@@ -106,8 +110,9 @@ impl Request<'_> {
             let keys = self.usage.debt_keys(quota, owner, &names);
             let debt = self.usage.debts.holding(keys, self.usage.now());
 
-            // A loop's hold also keeps out neighbours that keep the rate. So it needs a rule that applies to the
-            // names that the client has given, and a foreseen vhost is not enough.
+            // If the logins of a whole IP address wait, that also keeps out other clients there that stay within the
+            // rate. So it needs a rule for the names that this client has given, and not for the vhost that RabbitMQ
+            // may choose.
             let given = || self.usage.shares(self.policy, &self.names());
             if let Some(debt) = debt
                 && (debt.debtor == Debtor::Client || given().contains(&(quota, owner)))
@@ -119,7 +124,8 @@ impl Request<'_> {
         Ok(())
     }
 
-    /// Whether RabbitMQ's vhost has a denial or a connection limit for the client that is not among its `shares` now.
+    /// Whether the client would be denied in RabbitMQ's default vhost, or meet a connection limit there that is not
+    /// among its `shares`.
     fn may_be_held_in_later_vhost(&self, shares: &[(&Quota, u64)]) -> bool {
         let mut names = self.names();
         // The first client of a broker cannot know whether that is RabbitMQ.

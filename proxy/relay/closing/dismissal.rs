@@ -28,7 +28,7 @@ pub(super) struct Dismissal {
 #[derive(Clone, Copy, Debug)]
 struct LossTimes {
     first: Instant,
-    /// The first loss that was no part of the first [`BURST`].
+    /// When the client first lost a message that it had not sent together with the first lost one: see [`BURST`].
     repeated: Option<Instant>,
     last: Instant,
 }

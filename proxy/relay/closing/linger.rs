@@ -1,7 +1,8 @@
 //! The last seconds of an ending connection: when a peer is reset, and when `--linger` is over.
 //!
-//! The last events of a socket, such as an acknowledgement, wake no task. So the pump asks for a look at the end of
-//! each turn, and at the time that the last look has named. This file has no sockets and no clock.
+//! The last events of a socket, such as an acknowledgement, wake no task, so the connection would miss that a peer has
+//! its last bytes. The pump therefore checks before each sleep of the task, and at the time that the last check has
+//! named. This file has no sockets and no clock.
 //!
 //! ```text
 //! the time     paused --the connection lingers--> running --`--linger` has passed--> Expired
@@ -156,7 +157,8 @@ impl Linger {
             return LingerStep::Expired;
         }
 
-        // A held close has a bound of its own, and the broker needs all of `--linger` after it.
+        // A close that waits for other workers has a time limit of its own, and the broker needs all of `--linger`
+        // after it.
         if look.closing.is_lingering() && !look.turn.holds_close {
             self.expiry.get_or_insert(look.now + look.turn.linger);
         }
@@ -233,7 +235,8 @@ impl BrokerEnd {
 
 impl ClientEnd {
     fn look(&mut self, look: &Look<'_>) -> Option<LingerStep> {
-        // In a drain, frames in flight may finish before any end is recorded. A client that has left loses no more.
+        // In a shutdown, the last frames may finish before any reason for the end is recorded. A client that has left
+        // loses no further message.
         if look.closing.has_not_begun() || look.closing.has_left(Side::Client) {
             self.next_look = None;
             return None;
@@ -298,7 +301,7 @@ impl ClientEnd {
     }
 
     fn dismiss_if_due(&mut self, cause: EndCause, look: &Look<'_>) -> Option<LingerStep> {
-        // The broker's stream stays open while the gate waits for the answer to its close.
+        // The broker's stream stays open while sizegate waits for the answer to its close.
         let is_written = look.closing.stream(Side::Broker) == StreamState::Sent
             || look.gate.drop_facts().has_finished_output && !look.turn.has_output.broker;
         let socket = look.sockets.status(Side::Client);

@@ -36,7 +36,7 @@ pub(super) struct Closing {
     is_client_behind: bool,
     /// The client's bytes that were discarded after its stream had ended.
     discarded: u64,
-    /// The gate's count of settled deliveries at the first [`ClosingEvent::DeliveriesLost`].
+    /// The count of deliveries that the broker does not take back, at the first [`ClosingEvent::DeliveriesLost`].
     settled_deliveries: Option<u16>,
     /// Whether the broker is no longer read, so that it loses no further deliveries.
     is_broker_stopped: bool,
@@ -123,7 +123,7 @@ pub(super) enum ClosingEvent {
     AdmissionEnds(RelayEnding),
     /// The gate has decided to end the connection, and only waits for the last answers.
     GateEnds(Ending),
-    /// The gate has ended the stream of a side.
+    /// sizegate has sent all that it will forward of this peer's bytes.
     StreamEnded(Side, Ending),
     /// The last output of a side's stream has been sent.
     Flushed(Side),
@@ -247,7 +247,8 @@ impl Closing {
         debug_assert!(!self.is_lingering() || self.ending.is_some());
     }
 
-    /// What is due now. Call this at the end of each turn while [`Closing::needs_looks`].
+    /// Whether a peer is to be reset now, or the time is over. Call this each time before the task sleeps, while
+    /// [`Closing::needs_looks`].
     pub(super) fn look(
         &mut self,
         turn: &TurnFacts,
@@ -528,7 +529,8 @@ impl Closing {
 
     /// Records a reason for the end, unless there is an earlier one.
     fn record(&mut self, ending: impl Into<RelayEnding>, gate: &dyn RelayGate) {
-        // The gate comes first: a side may leave because the gate has closed the connection.
+        // sizegate's own close comes first. A peer may leave because of that close, and would otherwise be blamed for
+        // the end.
         let decided = gate.ending().filter(|it| *it != CLIENT_CLOSED);
         let ending = decided.map_or(ending.into(), RelayEnding::Labelled);
         self.ending.get_or_insert(ending);

@@ -1,4 +1,4 @@
-//! The steps of a client under a rate. Like the forwarder's core, this has no socket.
+//! Lets a client's messages pass at its rate. Like the forwarder's core, this has no socket.
 //!
 //! Close to its rate, the gate is shown one frame at a time, so that the direction can stop before any message.
 
@@ -42,8 +42,8 @@ pub(in crate::relay) struct Pacer {
     lag_at_close: Option<Arc<str>>,
     /// The client's bytes at the last call of [`Pacer::has_received`].
     received: u64,
-    /// In a dry run: the largest backlog in bytes that needs no warning. That is the read-ahead at first, and then what
-    /// the burst of the latest warning would hold.
+    /// In a dry run: the most bytes of the client that may wait without a warning. At first that is what sizegate would
+    /// buffer for it, and then what the burst of the latest warning would allow.
     dry_room: u64,
 }
 
@@ -99,7 +99,8 @@ impl Pacer {
         std::mem::replace(&mut self.received, received) < received
     }
 
-    /// What the gate may be shown. If the next message waits, the task is woken when it is first in the queue.
+    /// How much of the client's input may pass now. If its next message has to wait, its task is woken when it is first
+    /// in the queue.
     pub(in crate::relay) fn gate_input(
         &mut self,
         cx: &mut Context<'_>,
@@ -216,7 +217,7 @@ impl Pacer {
         }
     }
 
-    /// Acts on what reading ahead has found; returns whether the next step may be possible now.
+    /// Acts on the client's frames behind its waiting message, such as a close. Returns whether a frame may pass now.
     pub(in crate::relay) fn looked_ahead(
         &mut self,
         findings: AheadFindings,
@@ -234,7 +235,8 @@ impl Pacer {
             || findings.has_overtaken
     }
 
-    /// Lets the waiting messages pass as debt, because a takeover would lose them. Returns whether they pass now.
+    /// Lets the waiting messages pass at once, because the broker would drop them at the client's next MQTT login. The
+    /// client is charged for them later. Returns whether they pass now.
     pub(in crate::relay) fn release_backlog(&mut self) -> bool {
         self.rates.allow_overdraft(Overdraft::Takeover)
     }
@@ -297,7 +299,7 @@ impl Pacer {
     }
 }
 
-/// What the gate has let pass to the broker. Only the difference across one step has a meaning.
+/// What the client has sent to the broker so far. Only the difference across one decision has a meaning.
 #[derive(Clone, Copy, Debug, Default)]
 struct Passed {
     /// The messages that have begun to pass.

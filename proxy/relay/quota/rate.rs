@@ -1,4 +1,5 @@
-//! One rate of one connection: the allowance that it shares with others, and the debt that it shares with none.
+//! One rate of one connection. Its ordinary messages use an allowance that other clients may share. Messages that had
+//! to pass too early are charged to this client alone, as its *debt*, so that the others do not wait for them.
 //!
 //! A connection takes its client's debt over at its login, and from then on sees only what it adds itself. So no
 //! departure delays a client that is already connected.
@@ -20,19 +21,21 @@ pub(in crate::relay) struct Rate {
     debt: Debt,
     /// What the latest message has been charged.
     last: Charge,
-    /// None unless it has logged in during a loop of bursts.
+    /// None unless several client ids at its IP address had recently left waiting messages behind when it logged in.
     in_loop: Option<LoopVisit>,
-    /// Whether a cancel has released its backlog. A debt at its login counts too, because a pool may connect for each job.
+    /// Whether a cancel has let its waiting messages pass early. It also counts if the client was ahead of its rate at
+    /// its login. A pool that connects for each job would otherwise get one such cancel for each job, and have no rate.
     has_used_free_cancel: bool,
 }
 
-/// A connection that may be one burst of a loop.
+/// A connection of a client that may be changing its id for each batch, to escape its rate.
 #[derive(Clone, Copy, Debug)]
 struct LoopVisit {
     since: Nanos,
     /// The bytes or messages that it has taken from the allowance.
     taken: u64,
-    /// Whether it has left a backlog behind. Otherwise it has only shared the loop's address.
+    /// Whether it has left waiting messages behind. If not, it only shares that client's IP address, and must not
+    /// prolong the wait of the logins there.
     has_left_backlog: bool,
 }
 
@@ -166,7 +169,8 @@ impl Rate {
         time
     }
 
-    /// Lets the latest message hold the client's logins, but delay no other message.
+    /// Charges the latest message so that it only counts against the client's next logins. Its other messages do not
+    /// wait for it.
     pub(super) fn waive_last_message(&mut self, now: Nanos) {
         let Charge { taken, owed } = std::mem::take(&mut self.last);
         self.bucket.waive(taken);
@@ -182,8 +186,9 @@ impl Rate {
 }
 
 impl Drop for Rate {
-    /// The allowance refills while a loop's logins are held. Using both would let it send at twice its rate.
-    /// A lasting connection is no burst, and adds only what it has taken beyond the rate.
+    /// A client that changes its id for each batch finds a full allowance after each wait of its login, and would get
+    /// twice its rate. So its IP address is charged for what it has taken from that allowance too. A connection that
+    /// has lasted is an ordinary client, and adds only what it has taken beyond the rate.
     fn drop(&mut self) {
         let burst = self.in_loop.filter(|visit| visit.has_left_backlog);
         if let Some(LoopVisit { since, taken, .. }) = burst {

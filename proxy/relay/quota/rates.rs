@@ -35,7 +35,7 @@ pub(super) struct Rates {
     overdraft: Overdraft,
 }
 
-/// The messages that pass without their delay, as debt.
+/// The messages that pass at once although the rate has no room for them. Their client is charged later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Overdraft {
     None,
@@ -89,7 +89,8 @@ impl Rates {
         }
     }
 
-    /// Sets the rates of new rules. The debts under unchanged rules stay, and so does an overdraft.
+    /// Sets the rates of new rules. A reload must not forgive what the client owes under an unchanged rule, nor stop
+    /// messages that may pass at once.
     pub(super) fn replace(&mut self, mut rates: Vec<Rate>, mode: Mode) {
         for rate in &mut rates {
             for earlier in &mut self.rates {
@@ -121,7 +122,7 @@ impl Rates {
         self.rates.iter().any(|rate| rate.kind == QuotaKind::Bytes)
     }
 
-    /// Begins an overdraft. Returns whether more messages pass at once than before.
+    /// Lets waiting messages pass at once. Returns whether more of them do than before.
     pub(super) fn allow_overdraft(&mut self, overdraft: Overdraft) -> bool {
         let mut rates = self.rates.iter();
         let lets_more_pass = match (self.overdraft, overdraft) {
@@ -142,7 +143,7 @@ impl Rates {
         lets_more_pass
     }
 
-    /// Ends an overdraft for the messages that were read ahead.
+    /// Makes the client wait again once the buffered messages that were allowed to pass at once are gone.
     #[inline]
     pub(super) fn slow_down(&mut self) {
         if self.overdraft != Overdraft::All {
@@ -222,8 +223,8 @@ impl Rates {
         self.rates.iter_mut().for_each(Rate::begun);
     }
 
-    /// Makes the last message mere debt, because a full read-ahead has cut it off. Its sender will try again, and
-    /// the attempts would otherwise use up the rate.
+    /// Gives the allowance back for a message that the client has given up because sizegate had stopped reading. The
+    /// client will try again, and its attempts would otherwise use up the rate.
     pub(super) fn waive_last_message(&mut self) {
         let now = self.now();
         // Several messages that have passed in one step cannot be told apart.

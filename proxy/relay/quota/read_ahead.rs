@@ -32,8 +32,9 @@ pub(in crate::relay) struct AheadFindings {
     pub(in crate::relay) has_overtaken: bool,
     /// Whether the client has closed its connection, by its protocol or its socket.
     pub(in crate::relay) has_left: bool,
-    /// Whether the new frames include the cancel of a consumer. It is reported only once, so a cancel that may not pass
-    /// now waits for its whole backlog. Passing later would add so much debt that the logins of other clients are held.
+    /// Whether the new frames include the cancel of a consumer. It is reported only once, so a worker whose cancel may
+    /// not pass now waits for all its earlier messages. If these passed early later on, the worker would get so far
+    /// ahead of its rate that other clients at its address could not log in.
     pub(in crate::relay) has_cancelled: bool,
     pub(in crate::relay) is_full: bool,
     /// All bytes that wait.
