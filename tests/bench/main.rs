@@ -5,6 +5,7 @@
 //! `sizegate-bench flood` prints the table for a flood of oversized messages. `ROUNDS` sets the number of rounds.
 //! `sizegate-bench brokers` compares real brokers with and without sizegate.
 //! `sizegate-bench everyday [TEXT]` measures paced messages of 3 to 300 kB in front of real brokers.
+//! `sizegate-bench telemetry` measures the CPU and the memory for 5,000 devices.
 //! `sizegate-bench links [TEXT]` measures uploads over a link of 20 Mbit/s.
 //! `sizegate-bench storm [TEXT]` prints the table for storms of TLS handshakes.
 //! `sizegate-bench instructions [--renew|--peers]` counts the instructions of the whole program.
@@ -52,6 +53,7 @@ fn main() {
         ["everyday", text] => everyday::print(text),
         ["links"] => everyday::links::print(""),
         ["links", text] => everyday::links::print(text),
+        ["telemetry"] => everyday::telemetry::print(),
         ["brokers"] => overhead::print(),
         ["instructions"] => process::CEILINGS.compare(&process::counts()),
         ["instructions", "--renew"] => process::CEILINGS.renew(&process::counts()),
@@ -63,7 +65,7 @@ fn main() {
         [] => table::print(""),
         [text] => table::print(text),
         _ => panic!(
-            "expected a text, `brokers`, `everyday`, `links`, `storm`, `instructions`, `flood`, `rate`, `issuing` or `start`"
+            "expected a text, `brokers`, `everyday`, `links`, `telemetry`, `storm`, `instructions`, `flood`, `rate`, `issuing` or `start`"
         ),
     }
 }

@@ -17,7 +17,7 @@ const LOADS: [(&str, usize, usize, u32); 3] = [
 /// The duration of a measurement.
 const SPAN: Duration = Duration::from_millis(500);
 
-/// Prints the first table of docs/reference/performance.md.
+/// Prints the table "In front of a broker" of docs/reference/performance.md.
 pub(crate) fn print() {
     println!(
         "| broker | load | direct | through sizegate | result |\n| --- | --- | ---: | ---: | ---: |"

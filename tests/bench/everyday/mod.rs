@@ -6,6 +6,7 @@
 mod device;
 pub(crate) mod links;
 mod site;
+pub(crate) mod telemetry;
 mod websocket;
 
 use std::sync::mpsc::{Receiver, Sender, channel};
