@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::support::{Driver, OtherBroker, Sidecar, amqp10_client, field};
+use crate::support::{Driver, OtherBroker, Running, Sidecar, amqp10_client, field};
 
 fn jms(to: SocketAddr) -> Driver {
     let mut jms = Driver::java("qpid_jms");
@@ -188,5 +188,16 @@ fn a_temporary_queue_of_qpid_jms_receives_all_replies_during_a_drain() {
             replier.ok(json!(["send", queue, "<reply>", 100]));
             assert_eq!(caller.receive(1), ["reply"], "reply {number}, {limits:?}");
         }
+    }
+}
+
+#[test]
+fn an_application_with_a_session_or_a_link_for_each_user_keeps_its_connection() {
+    let artemis = OtherBroker::artemis("");
+    let sidecar = Sidecar::start(artemis.address, &LIMIT);
+    let port = sidecar.listen().port().to_string();
+    for [sessions, links] in [["1100", "1"], ["1", "4200"]] {
+        let client = Running::client("rhea_many_links.js", &["127.0.0.1", &port, sessions, links]);
+        assert_eq!(client.finish().lines, ["accepted", "rejected", "accepted"]);
     }
 }

@@ -5,15 +5,17 @@ use crate::hash::hash_of;
 /// A step of sizegate's shutdown.
 ///
 /// ```text
-/// any client:          Drain
-/// jobs are finished:   SkipJobs, Drain
-/// jobs are returned:   WatchForWorkers, WithholdJobs, Drain, CancelIfShared, ReturnJobs
+/// any client:          PrepareStatus, Drain
+/// jobs are finished:   PrepareStatus, SkipJobs, Drain
+/// jobs are returned:   WatchForWorkers, PrepareStatus, WithholdJobs, Drain, CancelIfShared, ReturnJobs
 /// ```
 pub enum ShutdownCommand<'a> {
     /// From now on, a request for jobs of a lasting queue makes the client a worker, but does not reach the broker. It
     /// would fetch the jobs that other workers have just returned. The cancel of each served consumer is *deferred*.
     WatchForWorkers,
-    /// Ends that deferral for the queues to which another consumer may return jobs.
+    /// From now on, the relay asks for the [`ConsumerStatus`] after each message, so that has to be cheap.
+    PrepareStatus,
+    /// Ends the deferral of cancels for the queues to which another consumer may return jobs.
     CancelIfShared(&'a mut dyn FnMut(QueueId) -> bool),
     /// The client has no open job. Where the protocol allows it, a worker is sent no further job, because that would
     /// run twice. The broker takes such jobs back at the close.

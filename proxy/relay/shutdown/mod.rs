@@ -52,6 +52,8 @@ impl Shutdown {
         if self.drain == Drain::WatchesForJobs {
             self.barrier.report(lifecycle.job_barrier(), parts.gate);
         }
+        parts.gate.shut_down(ShutdownCommand::PrepareStatus);
+
         let end = lifecycle.end_of(&self.enrolment);
         parts.timers.set(Deadline::DrainReached, Some(end));
     }

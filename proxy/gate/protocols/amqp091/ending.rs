@@ -72,6 +72,7 @@ impl EndHandler for Connection {
                 self.guard.job_supply.watch();
                 self.change_consumers(Consumers::defer_cancels);
             }
+            ShutdownCommand::PrepareStatus => {}
             ShutdownCommand::CancelIfShared(is_shared) => {
                 for channel in self.change_consumers(|it| it.allow_cancels(is_shared)) {
                     self.resume_stop(channel);

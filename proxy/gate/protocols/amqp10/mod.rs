@@ -22,8 +22,10 @@
 //! | | `windows`, `credit` | give the sender back what the dropped frames and deliveries have used |
 //! | | `rewrite` | writes these numbers into frames |
 //! | in a shutdown | `dynamic_nodes` | finds the consumers of temporary queues |
+//! | | `active_links` | spares it the look at idle links |
 //! | on request | `presettled` | carries out `--presettled unsettled` |
 
+mod active_links;
 mod answer;
 mod connection;
 mod credit;

@@ -36,6 +36,12 @@ impl Context<'_> {
         }
     }
 
+    /// Records that a shutdown may have to wait on a link.
+    #[inline]
+    pub(in super::super) fn mark_active(&mut self, link: LinkKey) {
+        self.shared.active_links.add(self.link_id(link));
+    }
+
     /// The largest frame that a side accepts.
     pub(in super::super) fn frame_ceiling(&self, side: Side) -> usize {
         self.sides.of(side).frame_ceiling()

@@ -4,8 +4,11 @@ use parsers::Parsed;
 use parsers::amqp10::{Descriptor, Fault, Malformed, condition, frame_header, performative};
 
 use super::super::Halt;
+use super::super::active_links::ActiveLinks;
+use super::super::link::Link;
 use super::super::refuse::{close, normal_close};
 use super::super::session::Session;
+use super::super::store::LinkId;
 use super::{Close, Connection, Layer};
 use crate::contract::{Ceiling, ConsumerStatus, Ending, Reason, ShutdownCommand, Side, Step};
 use crate::guard::{Breach, StopScope, size_exceeded};
@@ -58,6 +61,9 @@ impl EndHandler for Connection {
                 self.guard.job_supply.watch();
                 self.mark_dynamic_links();
             }
+            ShutdownCommand::PrepareStatus => {
+                self.shared.active_links = ActiveLinks::begin(self.search_active_links());
+            }
             ShutdownCommand::WithholdJobs => {
                 self.guard.job_supply.withhold();
                 self.stop_links(StopScope::Jobs);
@@ -70,16 +76,17 @@ impl EndHandler for Connection {
     }
 
     fn consumer_status(&self) -> ConsumerStatus {
-        let mut sessions = self.sessions.values();
+        // Nothing is known about the jobs of an unread connection.
+        let any_link = |holds| !self.guard.is_unread() && self.any_active_link(holds);
         ConsumerStatus {
-            has_open_jobs: self.any_session(Session::has_open_jobs),
-            is_worker: self.guard.job_supply.is_withheld() || self.any_session(Session::has_worker),
-            is_within_message: sessions.any(|session| session.is_within_message(Side::Client)),
+            has_open_jobs: any_link(|session, _| session.has_open_jobs()),
+            is_worker: self.guard.job_supply.is_withheld() || any_link(Session::has_worker),
+            is_within_message: self.any_active_link(|_, link| link.is_within_message(Side::Client)),
             may_get_jobs: self.sides.broker.layer != Layer::Closed
-                && self.any_session(Session::may_get_jobs),
+                && any_link(Session::may_get_jobs),
             may_return_jobs: self.sides.broker.close != Close::Held
                 || self.guard.job_supply.has_skipped_job()
-                || self.any_session(Session::may_return_jobs),
+                || any_link(Session::may_return_jobs),
             stops_in_silence: self.guard.broker().ignores_echo(),
             ..ConsumerStatus::default()
         }
@@ -119,9 +126,26 @@ impl Connection {
         }
     }
 
-    /// Whether something holds for a session. Nothing is known about the sessions of an unread connection.
-    fn any_session(&self, holds: fn(&Session) -> bool) -> bool {
-        !self.guard.is_unread() && self.sessions.values().any(holds)
+    /// Whether something holds for a link that is not idle.
+    fn any_active_link(&self, holds: fn(&Session, &Link) -> bool) -> bool {
+        let holds_for = |id: LinkId| {
+            let session = self.sessions.find(id.session);
+            let link = session.and_then(|session| session.find_link(id.link));
+            session
+                .zip(link)
+                .is_some_and(|(session, link)| holds(session, link))
+        };
+        match self.shared.active_links.listed() {
+            Some(links) => links.iter().copied().any(holds_for),
+            None => self.search_active_links().any(holds_for),
+        }
+    }
+
+    fn search_active_links(&self) -> impl Iterator<Item = LinkId> {
+        self.sessions.iter().flat_map(|(session, state)| {
+            let links = state.active_links();
+            links.map(move |link| LinkId { session, link })
+        })
     }
 
     /// Finds the links that receive from a node that another link has created. Later links are marked at their attach.

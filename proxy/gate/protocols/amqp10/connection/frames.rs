@@ -31,8 +31,12 @@ impl Connection {
             return 0;
         }
 
-        // Settled deliveries that are many enough to matter soon begin a run.
         if from == Side::Broker {
+            // A job makes its link active.
+            if self.shared.active_links.listed().is_some() {
+                return 0;
+            }
+            // Settled deliveries that are many enough to matter soon begin a run.
             match first.is_settled(input) {
                 true => self.guard.deliveries.add_settled(),
                 false => self.guard.deliveries.add_jobs(),

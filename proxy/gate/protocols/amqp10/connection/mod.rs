@@ -17,6 +17,7 @@ use parsers::amqp10::{Channel, encode};
 
 pub(super) use self::context::Context;
 use self::handshake::HandshakeChoices;
+use super::active_links::ActiveLinks;
 use super::dynamic_nodes::DynamicNodes;
 use super::pending_close::PendingClose;
 use super::presettled::PresettledState;
@@ -69,6 +70,7 @@ pub(super) struct Shared {
     /// The sum of [`Session::link_capacity`]; at most [`MAX_LINKS`](super::store::MAX_LINKS).
     pub(super) link_capacity: usize,
     pub(super) dynamic_nodes: DynamicNodes,
+    pub(super) active_links: ActiveLinks,
 }
 
 /// One side of the connection.

@@ -229,6 +229,16 @@ impl Link {
             && !self.is_dynamic
     }
 
+    /// Whether its sender has begun a message that is not refused, and owes further transfers of it.
+    pub(super) fn is_within_message(&self, from: Side) -> bool {
+        self.carries(from) && self.current.as_ref().is_some_and(|it| !it.is_refused())
+    }
+
+    /// Whether a shutdown may have to wait on it before its next transfer, even if its session has no job.
+    pub(super) fn is_active(&self) -> bool {
+        self.carries_jobs() && !self.is_dynamic || self.is_control() || self.current.is_some()
+    }
+
     /// Whether the broker may send a further message on it.
     pub(super) fn may_deliver(&self) -> bool {
         self.is_subscribed() && self.credit.is_granted() && self.stop != Stop::Confirmed

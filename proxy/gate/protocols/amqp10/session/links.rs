@@ -38,6 +38,9 @@ impl Session {
             cx.shared.dynamic_nodes.learn(link);
             cx.shared.dynamic_nodes.mark(link);
         }
+        if link.is_active() {
+            cx.mark_active(key);
+        }
         if let Some(cause) = link.closed_for().cloned() {
             // sizegate detached the link before this side answered the attach.
             self.send(from.other(), OwnFrame::Detach(handle, cause), cx);

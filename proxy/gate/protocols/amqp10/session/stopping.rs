@@ -7,6 +7,7 @@ use parsers::amqp10::Flow;
 use super::super::connection::Context;
 use super::super::dynamic_nodes::DynamicNodes;
 use super::super::link::Link;
+use super::super::store::LinkKey;
 use super::Session;
 use crate::contract::Side;
 use crate::guard::StopScope;
@@ -18,22 +19,34 @@ impl Session {
     }
 
     /// Whether the broker may count a delivery as open. An outcome in a transaction can be undone.
-    pub(in super::super) fn may_return_jobs(&self) -> bool {
-        !self.jobs.is_empty() || self.open_links().any(Link::is_control)
+    pub(in super::super) fn may_return_jobs(&self, link: &Link) -> bool {
+        !self.jobs.is_empty() || self.is_open() && link.is_control()
     }
 
-    /// Whether the client holds or expects jobs from a node that may outlast the connection.
-    pub(in super::super) fn has_worker(&self) -> bool {
-        let holds_jobs =
-            |link: &Link| self.has_open_jobs() && link.carries_jobs() && !link.is_dynamic();
-        self.open_links()
-            .any(|link| link.expects_lasting_jobs() || holds_jobs(link))
+    /// Whether the client holds or expects jobs on a link, from a node that may outlast the connection.
+    pub(in super::super) fn has_worker(&self, link: &Link) -> bool {
+        let holds_jobs = self.has_open_jobs() && link.carries_jobs() && !link.is_dynamic();
+        self.is_open() && (link.expects_lasting_jobs() || holds_jobs)
     }
 
-    /// Whether the broker may still deliver such a job.
-    pub(in super::super) fn may_get_jobs(&self) -> bool {
-        self.open_links()
-            .any(|link| link.expects_lasting_jobs() && link.may_deliver())
+    /// Whether the broker may still deliver such a job on a link.
+    pub(in super::super) fn may_get_jobs(&self, link: &Link) -> bool {
+        self.is_open() && link.expects_lasting_jobs() && link.may_deliver()
+    }
+
+    /// Its links on which a shutdown may have to wait.
+    pub(in super::super) fn active_links(&self) -> impl Iterator<Item = LinkKey> {
+        let may_have_job = |link: &Link| !self.jobs.is_empty() && link.sender() == Side::Broker;
+        let active = self
+            .links
+            .iter()
+            .filter(move |(_, link)| link.is_active() || may_have_job(link));
+        active.map(|(key, _)| key)
+    }
+
+    /// The link of a key that may be outdated.
+    pub(in super::super) fn find_link(&self, key: LinkKey) -> Option<&Link> {
+        self.links.find(key)
     }
 
     /// Adds the nodes that the broker has created for its links.

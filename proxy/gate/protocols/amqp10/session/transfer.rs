@@ -68,13 +68,6 @@ impl Session {
             && link.is_some_and(|link| link.carries_jobs() && link.current().is_none())
     }
 
-    /// Whether a side has begun a message that is not refused, and owes further transfers of it.
-    pub(in super::super) fn is_within_message(&self, from: Side) -> bool {
-        let links = self.links.values().filter(|link| link.carries(from));
-        let mut deliveries = links.filter_map(|link| link.current());
-        deliveries.any(|delivery| !delivery.is_refused())
-    }
-
     /// The link of a transfer, if it carries messages of this sender.
     fn link_of(&self, incoming: &IncomingTransfer<'_>) -> Option<LinkKey> {
         self.key(incoming.from, incoming.transfer.handle)
@@ -96,6 +89,7 @@ impl Session {
         let Some(key) = self.link_of(incoming) else {
             return self.stray(incoming, cx, recorder);
         };
+        cx.mark_active(key);
 
         // This frame may be the first after an aborted delivery. That one is ended first, and the answer to its refusal
         // may detach the link.

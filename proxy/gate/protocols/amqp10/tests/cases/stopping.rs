@@ -187,3 +187,36 @@ fn an_idle_worker_returns_nothing_unless_a_job_crosses_its_stop() {
     raw.is_kept(Side::Broker, &job(first(0)));
     assert!(raw.gate.gate.consumer_status().may_return_jobs);
 }
+
+/// A gate that has not been prepared searches all its links.
+#[test]
+fn a_link_that_was_idle_when_the_shutdown_began_counts_from_its_next_frame() {
+    let replies = Attach {
+        source: Terminus::Node {
+            address: Some("replies"),
+            dynamic: true,
+        },
+        ..link("replies", IN, Role::Receiver)
+    };
+    let jobs = link("jobs", Handle(3), Role::Receiver);
+    for (side, frames) in [
+        (Side::Client, transfer(more(first(0)), 10)),
+        (Side::Broker, job(first(0))),
+        (Side::Client, attach(CLIENT, &jobs)),
+    ] {
+        let [prepared, searching] = [true, false].map(|is_prepared| {
+            let mut raw = Raw::begun(Terms::USUAL.open(), Start::USUAL, None);
+            raw.attach(&link("out", OUT, Role::Sender));
+            raw.attach(&replies);
+            if is_prepared {
+                call(&mut raw, ShutdownCommand::PrepareStatus);
+            }
+            let status = |raw: &Raw| format!("{:?}", raw.gate.gate.consumer_status());
+            let idle = status(&raw);
+            raw.passes(side, &frames);
+            assert_ne!(status(&raw), idle, "{}", line(&frames));
+            status(&raw)
+        });
+        assert_eq!(prepared, searching);
+    }
+}
