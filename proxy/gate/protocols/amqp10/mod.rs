@@ -12,7 +12,7 @@
 //! | --- | --- | --- |
 //! | read | `incoming` | holds one transfer with its frame |
 //! | | `head` | finds the size in the first sections of a message |
-//! | | `store` | keeps the sessions and the links |
+//! | | `store`, `room` | keep the sessions and the links, and bound their memory |
 //! | refuse | `answer` | chooses the outcome |
 //! | | `refuse` | writes sizegate's own frames |
 //! | | `reports` | reports the message once its size is known |
@@ -39,6 +39,7 @@ mod presettled;
 mod refuse;
 mod reports;
 mod rewrite;
+mod room;
 mod session;
 mod store;
 #[cfg(test)]

@@ -105,6 +105,6 @@ impl<T, const MAX: usize> IndexMut<Key<MAX>> for Store<T, MAX> {
 /// The most sessions of a connection. Each side can begin one on each of its 65,536 channels.
 pub(super) const MAX_SESSIONS: usize = 1 << 17;
 
-/// The most links of a connection, and so of a session. What counts is the [capacity](Store::capacity) of its sessions.
+/// The most links of a connection, and so of a session. `room` counts them.
 /// The tests have a lower ceiling, because this one takes over a gigabyte.
 pub(super) const MAX_LINKS: usize = if cfg!(test) { 1 << 18 } else { 1 << 22 };

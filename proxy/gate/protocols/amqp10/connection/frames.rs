@@ -313,8 +313,9 @@ impl Connection {
         let theirs = |channel| self.session_of(from.other(), channel);
         let at = match begin.remote_channel.map(theirs) {
             Some(at) => at.ok_or_else(|| unexpected(&body.header))?,
-            None => (self.sessions.insert(Session::default()))
-                .ok_or_else(|| self.too_many(Ceiling::new("sessions", MAX_SESSIONS)))?,
+            None => self
+                .add_session()
+                .map_err(|ceiling| self.too_many(ceiling))?,
         };
         if self.sessions[at].has_begun(from) {
             // Another session is the answer to that one.
@@ -326,12 +327,18 @@ impl Connection {
         Ok(())
     }
 
+    fn add_session(&mut self) -> Result<SessionKey, Ceiling> {
+        self.shared.room.add_session()?;
+        let key = self.sessions.insert(Session::default());
+        key.ok_or(Ceiling::new("sessions", MAX_SESSIONS))
+    }
+
     fn end_session(&mut self, from: Side, channel: Channel, recorder: &mut Recorder<'_>) {
         if let Some(at) = self.sides.of_mut(from).channels.remove(&channel)
             && self.with_session(at, |session, _| session.end(from, recorder))
         {
             let session = self.sessions.remove(at);
-            self.shared.link_capacity -= session.link_capacity();
+            self.shared.room.remove_session(session.link_capacity());
             self.shared.unsettled -= session.unsettled();
         }
     }

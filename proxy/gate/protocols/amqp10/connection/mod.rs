@@ -22,6 +22,7 @@ use super::dynamic_nodes::DynamicNodes;
 use super::pending_close::PendingClose;
 use super::presettled::PresettledState;
 use super::reports::Reports;
+use super::room::LinkRoom;
 use super::session::Session;
 use super::store::{MAX_SESSIONS, SessionKey, Store};
 use super::transactions::FailedTransactions;
@@ -67,8 +68,7 @@ pub(super) struct Shared {
     pub(super) reports: Reports,
     /// The bytes of settled deliveries that were dropped since the broker last answered a detach.
     pub(super) lost_after_detach: u32,
-    /// The sum of [`Session::link_capacity`]; at most [`MAX_LINKS`](super::store::MAX_LINKS).
-    pub(super) link_capacity: usize,
+    pub(super) room: LinkRoom,
     pub(super) dynamic_nodes: DynamicNodes,
     pub(super) active_links: ActiveLinks,
 }

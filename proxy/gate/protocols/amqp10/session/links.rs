@@ -6,10 +6,10 @@ use super::super::connection::Context;
 use super::super::link::{Link, attach_hash};
 use super::super::refuse::OwnFrame;
 use super::super::rewrite::patched;
-use super::super::store::{LinkKey, MAX_LINKS};
+use super::super::store::LinkKey;
 use super::super::{Halt, unexpected};
 use super::{RetiredLink, Session};
-use crate::contract::{Ceiling, Recorder, Side};
+use crate::contract::{Recorder, Side};
 
 impl Session {
     /// An attach (AMQP 1.0 §2.7.3).
@@ -94,11 +94,8 @@ impl Session {
             return Ok(key);
         }
 
-        let capacity = cx.shared.link_capacity + self.links.next_growth();
-        if capacity > MAX_LINKS {
-            return Err(cx.too_many(Ceiling::new("links", MAX_LINKS)));
-        }
-        cx.shared.link_capacity = capacity;
+        let growth = cx.shared.room.add_links(self.links.next_growth());
+        growth.map_err(|ceiling| cx.too_many(ceiling))?;
         let key = self.links.insert(Link::new(from, attach));
         Ok(key.expect("a session has no more links than its connection"))
     }
