@@ -3,8 +3,8 @@
 //! A client asks twice, because its names mean little until the broker has accepted them. The first request only
 //! reserves a connection under each limit. The second one makes that final, and starts the client's rates. While a
 //! request fails, the client is *held*: none of its further frames reaches the broker, and in the first request not
-//! even the one with its names. In the second request, the broker's answer waits too, so that the client gets neither
-//! credit nor a message.
+//! even the one with its names. In the second request, the broker's answer waits too, unless the broker
+//! has got nothing but the login. So the client gets neither credit nor a message.
 //!
 //! An AMQP client sends its password before its last names. If the broker refuses that password, a denied client waits
 //! for the refusal instead. Holding the password itself would make libraries take a denial for a wrong one, and give up.
@@ -52,6 +52,8 @@ pub(super) struct Admission {
     places: Vec<Place>,
     /// The frames that wait for a request: the client's with its names, and the broker's with its answer.
     kept: PerSide<Option<KeptStep>>,
+    /// Whether all frames behind the client's names have been deferred, so that the broker can hand it nothing.
+    has_deferred_all: bool,
     /// Whether a dry run has reported a rule of `--deny`.
     has_reported_denial: bool,
 }
@@ -310,12 +312,17 @@ impl Admission {
     fn stops(&self, from: Side, gate: &dyn RelayGate) -> bool {
         match from {
             Side::Client => self.is_due(gate),
-            Side::Broker => self.is_refused_and_denied(gate) || self.is_accepted_and_due(gate),
+            Side::Broker => self.is_refused_and_denied(gate) || self.may_be_served_early(gate),
         }
     }
 
-    /// Whether the broker has accepted a login for which the second request has not succeeded.
-    fn is_accepted_and_due(&self, gate: &dyn RelayGate) -> bool {
+    /// Whether the broker has accepted a login for which the second request has not succeeded, and may serve it.
+    fn may_be_served_early(&self, gate: &dyn RelayGate) -> bool {
+        // The broker has only the login. Its answer and its heartbeats pass, so that the client does not time out.
+        if self.has_deferred_all {
+            return false;
+        }
+
         let info = gate.info();
         // An AMQP 1.0 broker sends its open even with a refusal, and may send it before it has the client's names.
         let is_accepted =
@@ -448,6 +455,10 @@ impl Admission {
             (false, true) => Deferred::Messages,
             (false, false) => Deferred::Nothing,
         };
+        // After a reload, further frames may have passed already.
+        let has_passed_nothing = self.holds_names() || self.has_deferred_all;
+        self.has_deferred_all = has_passed_nothing && matches!(deferred, Deferred::Everything);
+
         self.state = match parts.gate.info().standing {
             Standing::Unnamed => AdmissionState::Unnamed,
             Standing::Claimed => AdmissionState::Claimed(deferred),

@@ -160,8 +160,23 @@ impl<S: Socket> Pump<S> {
 
     /// Waits until the client's login can overtake no bytes of its earlier connections.
     pub(super) async fn await_takeover(&mut self, broker: &str) {
-        self.takeover =
-            Takeover::begin(&self.shared, broker, &mut *self.gate, &mut self.record).await;
+        poll_fn(|cx| {
+            self.register_login(cx);
+            Poll::Ready(())
+        })
+        .await;
+        if let Some(takeover) = &mut self.takeover {
+            takeover
+                .wait(&self.shared, broker, &mut *self.gate, &mut self.record)
+                .await;
+        }
+    }
+
+    /// Gives the login its position among those of its client, unless it has one.
+    fn register_login(&mut self, cx: &Context<'_>) {
+        if self.takeover.is_none() {
+            self.takeover = Takeover::register(cx, &self.shared, &*self.gate, &self.record);
+        }
     }
 
     /// Pauses the handshake timer while the broker is dialled.
@@ -530,6 +545,7 @@ impl<S: Socket> Pump<S> {
         let consequence = admission.advance(cx, &mut parts, others.record, others.handshake);
         let mut runs_again = consequence != Consequence::None;
         let mut deadline = admission.deadline();
+        let holds_login = admission.holds_names();
 
         let awaits = parts.directions.of(Side::Client).awaits();
         if let Some(pacer) = parts.directions.pacer() {
@@ -540,6 +556,9 @@ impl<S: Socket> Pump<S> {
             }
         }
         self.timers.set(Deadline::Quota, deadline);
+        if holds_login {
+            self.register_login(cx);
+        }
 
         // A client to which no rule applies pays nothing from now on.
         let pacer = self.directions.pacer();

@@ -51,18 +51,26 @@ impl BrokerEvidence {
         }
     }
 
+    /// The address of the broker, until it has answered.
+    pub(super) fn awaited(&self) -> Option<&str> {
+        match &self.answer {
+            BrokerAnswer::Awaited(leg) => Some(&leg.broker),
+            _ => None,
+        }
+    }
+
     /// Whether the broker that has yet to answer has called itself RabbitMQ to an earlier client.
     pub(super) fn awaits_rabbitmq(&self, services: &Services) -> bool {
-        matches!(&self.answer, BrokerAnswer::Awaited(leg) if services.brokers.is_rabbitmq(&leg.broker))
+        self.awaited()
+            .is_some_and(|broker| services.brokers.is_rabbitmq(broker))
     }
 
     /// Whether that broker has named another product to an earlier client of AMQP 1.0.
     pub(super) fn awaits_other_broker(&self, services: &Services) -> bool {
-        let BrokerAnswer::Awaited(leg) = &self.answer else {
-            return false;
-        };
         let brokers = &services.brokers;
-        !brokers.is_rabbitmq(&leg.broker) && brokers.served(&leg.broker).contains(&"amqp10")
+        let is_other =
+            |broker| !brokers.is_rabbitmq(broker) && brokers.served(broker).contains(&"amqp10");
+        self.awaited().is_some_and(is_other)
     }
 
     pub(super) fn lacks_answer(&self) -> bool {

@@ -387,6 +387,11 @@ impl ConnectionRecord {
         self.broker.await_answer(leg);
     }
 
+    /// See [`BrokerEvidence::awaited`].
+    pub(super) fn awaited_broker(&self) -> Option<&str> {
+        self.broker.awaited()
+    }
+
     /// See [`BrokerEvidence::awaits_rabbitmq`].
     pub(super) fn awaits_rabbitmq(&self) -> bool {
         self.broker.awaits_rabbitmq(&self.services)

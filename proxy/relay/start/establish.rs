@@ -106,8 +106,9 @@ async fn connect<S: Socket>(
     // Without sizegate, the broker would not have got a login during its outage. A device that has given up tries again
     // on a new connection, and its dead login would replace that one and publish the Will. The failed attempt may be
     // that of an earlier login, for which this one has waited.
-    let had_outage = shared.services.brokers.was_missed_since(broker, began)
-        || began.elapsed() - waited >= MIN_UNANSWERED;
+    let missed = shared.services.brokers.last_missed(broker);
+    let had_outage =
+        missed.is_some_and(|at| at >= began) || began.elapsed() - waited >= MIN_UNANSWERED;
     let has_ended =
         poll_fn(|cx| Poll::Ready(pump.end_if_denied(cx) || had_outage && pump.end_if_given_up(cx)));
     (!has_ended.await).then_some(result)

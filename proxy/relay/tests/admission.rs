@@ -76,6 +76,20 @@ async fn frames_behind_an_open_wait_only_if_a_rule_could_hold_the_client_in_the_
     }
 }
 
+/// A library with a short idle timeout would give up without the broker's open.
+#[tokio::test(start_paused = true)]
+async fn a_client_that_is_held_in_the_vhost_of_rabbitmq_gets_the_open_and_the_heartbeats() {
+    let shared = with_rules("--deny vhost:/");
+    let mut login = Script::RabbitMq.begin(&shared, "meter").await;
+    let broker = login.broker.as_mut().unwrap();
+    expect(broker, &login.names).await;
+    for frame in [&amqp10::open_of("RabbitMQ"), amqp10::EMPTY] {
+        broker.write_all(frame).await.unwrap();
+        expect(&mut login.bench.client, frame).await;
+    }
+    assert_eq!(count(&shared, "denied"), 1);
+}
+
 /// Its broker publishes its Will, as it would without sizegate.
 #[tokio::test(start_paused = true)]
 async fn a_login_that_was_not_held_passes_although_its_client_has_left() {

@@ -172,10 +172,9 @@ impl BrokerStates {
         reached.is_some_and(|at| at > since)
     }
 
-    /// Whether an attempt of any client has failed at this time or later.
-    pub(crate) fn was_missed_since(&self, broker: &str, since: Instant) -> bool {
-        let missed = lock(&self.states).get(broker).and_then(|it| it.last_missed);
-        missed.is_some_and(|at| at >= since)
+    /// When an attempt of any client last failed.
+    pub(crate) fn last_missed(&self, broker: &str) -> Option<Instant> {
+        lock(&self.states).get(broker)?.last_missed
     }
 
     /// Reports that some broker has ended a connection, or failed a client's attempt.

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use tokio::sync::Semaphore;
 
 use self::registry::LoginRegistry;
-pub(crate) use self::registry::{LoginKey, Registration};
+pub(crate) use self::registry::{LoginKey, Registration, Release};
 pub(crate) use self::unidentified::{Silence, UnidentifiedClients, UnidentifiedSlot};
 
 /// The clients that their broker has not accepted yet.

@@ -2,6 +2,7 @@
 
 mod detection;
 mod greetings;
+mod order;
 mod outage;
 mod storms;
 mod unidentified;
