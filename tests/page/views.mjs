@@ -257,3 +257,10 @@ pageTest("the current rate names a client only if the report does and the filter
   await visit.go("/overview?way=received");
   assert.equal(await rate(), "Received now 2 KiB/s 3 msg/s");
 });
+
+pageTest("connections without an id are not taken for one client", async visit => {
+  const busiest = visit.report.by_client[visit.report.busiest_now.sent.messages?.index ?? -1];
+  Object.assign(busiest, { name: "orders", client: undefined, connections: 20 });
+  await visit.open();
+  await visit.has("#state", "2 % from orders (20 connections)");
+});

@@ -58,7 +58,6 @@ pub(super) fn link_rows(full: &mut FullReport) {
         row.refusals = indexes(oversized, |entry| has_part_in(row, &entry.message));
         row.problems = indexes(problems, |problem| match &problem.client {
             Some(_) if problem.client_id.is_some() && problem.client_id != row.client => false,
-            Some(_) if problem.sole_id.is_some() && problem.sole_id != row.client => false,
             Some(name) => {
                 Some(name) == row.user.as_ref().or(row.client.as_ref())
                     && shares_vhost(problem, row)

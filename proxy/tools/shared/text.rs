@@ -234,7 +234,7 @@ fn scaled(number: u64, step: u128, units: &[&str]) -> String {
     }
 }
 
-/// Between a user and a client id on a screen. Scripts expect a space, so `--once` and the JSON keep that.
+/// Between a user and a client id on a screen. Scripts expect a space, so `--once` and the JSON's `name` keep that.
 pub(crate) const AFTER_USER: &str = " › ";
 /// Between two columns.
 const GAP: &str = "  ";

@@ -36,6 +36,25 @@ fn the_current_rate_names_the_clients_with_the_most_messages_and_bytes() {
 }
 
 #[test]
+fn connections_without_an_id_are_not_taken_for_one_client() {
+    let mut site = TestSite::new("");
+    site.pass(["", "fleet", ""], ToBroker, "t", &[10; 9]);
+    Desk::new(site.report()).expect("", &["Now: fleet 100% of messages"]);
+
+    let mut report = site.report();
+    report.by_client[0].connections = Some(20);
+    Desk::new(report).expect("", &["Now: fleet (20 connections) 100% of messages"]);
+}
+
+#[test]
+fn the_printed_text_finds_a_name_with_the_separator_of_the_screen() {
+    let mut site = TestSite::new("");
+    site.send("u", "a › b", "t", 100);
+    let printed = everything(&site.report(), "client:a › b").join("\n");
+    expect(&printed, &["u a › b", "!Nothing matches"]);
+}
+
+#[test]
 fn long_names_leave_room_for_their_shares() {
     let mut site = TestSite::new("");
     site.pass(["", "u", &("x".repeat(200) + "1")], ToBroker, "t", &[1; 9]);

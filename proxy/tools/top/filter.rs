@@ -11,7 +11,6 @@ use crate::tools::report::attention::Attention;
 use crate::tools::report::search::{FoundBy, selectors, split_selector};
 use crate::tools::report::timeline::{BusyLists, BusyReport};
 use crate::tools::report::{AddressReport, FullReport, GroupReport, OtherRefusal};
-use crate::tools::shared::text::AFTER_USER;
 
 /// A filter, applied to one report. An empty one keeps all rows.
 #[derive(Debug)]
@@ -25,10 +24,9 @@ pub(super) struct Filter<'a> {
 
 impl<'a> Filter<'a> {
     pub(super) fn new(full: &'a FullReport, text: &str) -> Self {
-        // A name may be copied from the screen.
         let selectors = match text.trim() {
             "" => Vec::new(),
-            text => selectors(&text.replace(AFTER_USER, " ").to_uppercase()),
+            text => selectors(&text.to_uppercase()),
         };
         let hits = selectors.iter().map(|selector| {
             let lists = full.search.terms.iter();

@@ -600,6 +600,7 @@ fn a_rate_that_delays_one_client_of_a_fleet_names_that_client() {
         assert_eq!(report.attention[0].name, "sensor");
         let printed = everything(&report, "").join("\n");
         expect(&printed, &["client delayed sensor 10.0.0.1"]);
+        assert!(report.by_client.iter().all(|row| row.problems == [0]));
 
         let mut desk = Desk::new(report);
         desk.size = (160, 50);

@@ -113,7 +113,7 @@ const groupDetails = (report, group) => [
   group.may_withhold && note("With MQTT 5.0 or AMQP 1.0, it is told its limit, ",
     "so its library may hold back a larger message, which sizegate cannot see. ",
     tag("code", {}, "--no-advertise"), " turns that off."),
-  detailPart("Problems", problemTable(report, "Its problems", rowsAt(report.problems, group.problems), MAX_DETAIL_ROWS) ?? note("None.")),
+  detailPart("Problems", problemTable(report, "Its problems", ownProblems(report, group), MAX_DETAIL_ROWS) ?? note("None.")),
 ];
 
 /**
@@ -198,3 +198,10 @@ const detailPart = (heading, ...content) => tag("section", { "data-key": heading
 /** @param {Record<string, Content>} facts An empty one is left out. */
 const factList = facts => tag("dl", { class: "facts" }, Object.entries(facts).map(([term, value]) =>
   value && [tag("dt", { "data-key": term }, term), tag("dd", { "data-key": term }, value)]));
+
+/**
+ * The report links a rule's problem to all clients of its user, even if the rule has restrained only another one.
+ * @type {(report: Report, group: Group) => Report["problems"]}
+ */
+const ownProblems = (report, group) => rowsAt(report.problems, group.problems)
+  .filter(({ sole_id }) => !sole_id || !group.client || sole_id === group.client);

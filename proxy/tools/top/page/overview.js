@@ -79,10 +79,17 @@ function busiestNow(report, kept) {
   const preposition = view.way === "sent" ? "from" : "to";
   /** @type {(share: typeof bytes, unit: string) => Content} */
   const words = (share, unit) => share && kept.includes(report.by_client[share.index])
-    && [`${share.percent || "< 1"} % ${unit}${preposition} `, clientLink(report.by_client[share.index])];
+    && [`${share.percent || "< 1"} % ${unit}${preposition} `, clientLink(report.by_client[share.index]),
+      sharedRow(report.by_client[share.index])];
   const [ofMessages, ofBytes] = [words(messages, ""), words(bytes, "of the bytes ")];
   return [ofMessages && [", ", ofMessages], ofBytes && tag("div", {}, ofBytes)];
 }
+
+/**
+ * The connections of a user that have no client id share one row.
+ * @type {(row: Group) => Content}
+ */
+const sharedRow = ({ client, connections = 0 }) => !client && connections > 1 && ` (${counted(connections, "connection")})`;
 
 /** @type {(report: Report, rule: string) => boolean} */
 const isDefault = (report, rule) => rule === report.sent.rule || rule === report.received.rule;

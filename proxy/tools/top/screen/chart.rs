@@ -137,9 +137,14 @@ fn busiest_now(scope: &TableScope<'_>, width: u16) -> Line<'static> {
         } else {
             percent.to_string()
         };
+        // The connections of a user that have no client id share one row.
+        let several = row
+            .connections
+            .filter(|count| *count > 1 && row.client.is_none());
+        let several = several.map_or_else(String::new, |count| format!(" ({count} connections)"));
         let part = (
             printable(&scope.row_name(row)),
-            format!(" {percent}% of {noun}"),
+            format!("{several} {percent}% of {noun}"),
         );
         scope.filter.keeps(&row.found_by).then_some(part)
     }));

@@ -133,7 +133,24 @@ impl Details<'_> {
         let [sent, received] =
             [&group.sent, &group.received].map(|way| way.traffic.latest.hour.refused);
         self.way("RECEIVED", &group.received);
-        self.problems(&group.problems);
+        // The report links a rule's problem to all clients of its user, as released scripts expect.
+        let is_of_another = |at: &usize| {
+            let sole_id = self
+                .scope
+                .full
+                .problems
+                .get(*at)
+                .and_then(|it| it.sole_id.as_ref());
+            sole_id
+                .zip(group.client.as_ref())
+                .is_some_and(|(sole, own)| sole != own)
+        };
+        let own = group
+            .problems
+            .iter()
+            .copied()
+            .filter(|at| !is_of_another(at));
+        self.problems(&Vec::from_iter(own));
         self.refusals(&group.refusals, sent + received);
     }
 

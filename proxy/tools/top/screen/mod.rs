@@ -35,6 +35,7 @@ use self::controls::Controls;
 use super::filter::Filter;
 use super::tables::{TableScope, Tone};
 use crate::tools::report::FullReport;
+use crate::tools::shared::text::AFTER_USER;
 use crate::tools::shared::text::exact_limit;
 
 #[derive(Debug)]
@@ -101,7 +102,8 @@ impl Screen {
         } = &mut self.controls;
         let scope = TableScope {
             full: &self.report,
-            filter: Filter::new(&self.report, &query.filter),
+            // A name may be copied from the screen.
+            filter: Filter::new(&self.report, &query.filter.replace(AFTER_USER, " ")),
             query,
             taken: self.taken,
             limit: exact_limit,
