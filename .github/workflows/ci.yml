@@ -17,6 +17,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - run: rustup update stable --no-self-update
+      - uses: Swatinem/rust-cache@v2
       - run: cargo test --locked --workspace
       - run: tests/run demo
 
@@ -28,6 +29,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - run: apt-get update && apt-get install --yes --no-install-recommends mosquitto mosquitto-clients rabbitmq-server
+      - uses: Swatinem/rust-cache@v2
       - run: tests/run brokers
 
   # Nothing ships for macOS, so a release does not wait for this job.
@@ -37,6 +39,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - run: rustup update stable --no-self-update
+      - uses: Swatinem/rust-cache@v2
       # The benchmark uses system calls that only Linux has.
       - run: cargo test --locked --workspace --exclude sizegate-bench
       - run: cargo run --locked --example demo
@@ -48,6 +51,7 @@ jobs:
       - uses: actions/checkout@v7
       # A new lint in a newer Rust must not stop a release.
       - run: rustup default 1.95.0 && rustup component add clippy rustfmt
+      - uses: Swatinem/rust-cache@v2
       - run: cargo install --locked --debug cargo-deny@0.19.0
       - run: tests/run format lints page-lints licences advisories
 
@@ -60,8 +64,10 @@ jobs:
           fetch-depth: 0
       # The pinned cargo-semver-checks reads rustdoc's JSON, which changes with Rust.
       - run: rustup default 1.95.0
+      - uses: Swatinem/rust-cache@v2
       - run: tests/run semver
 
+  # What is published is built without a cache.
   build:
     if: github.ref_type == 'tag'
     needs: [test, brokers, lints, semver]

@@ -27,7 +27,7 @@ jobs:
         with:
           go-version-file: tests/clients/go/go.mod
           cache: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: apt-get update && apt-get install --yes python3-dev
