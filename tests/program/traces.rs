@@ -84,7 +84,9 @@ fn each_worker_whose_channel_is_closed_within_one_segment_is_logged() {
         .concat()
     });
     client.send(results.concat());
-    conversation.sidecar.nth_line("worker's channel closed", 3);
+    let line = conversation.sidecar.nth_line("worker's channel closed", 3);
+    let hint = field(&line, "hint");
+    assert!(hint.contains("keeps this worker's job"), "{line}");
 }
 
 #[test]
