@@ -117,7 +117,7 @@ spec:
             - name: config
               mountPath: /rules
         - name: sizegate
-          image: registry.example/sizegate:0.1.12
+          image: registry.example/sizegate:0.1.13
           terminationMessagePolicy: FallbackToLogsOnError
           restartPolicy: Always
           args:
