@@ -4,6 +4,8 @@ use super::*;
 use crate::contract::Ceiling;
 use crate::contract::Side::{Broker, Client};
 use crate::protocols::Advertise;
+use crate::protocols::amqp10::dynamic_nodes::DynamicNodes;
+use crate::protocols::amqp10::link::Link;
 use crate::protocols::amqp10::store::{MAX_LINKS, MAX_SESSIONS};
 
 #[test]
@@ -146,4 +148,32 @@ fn the_links_of_all_sessions_share_one_ceiling_until_their_session_ends() {
     );
     let exceeded = raw.gate.gate.info().exceeded;
     assert_eq!(exceeded, Some(Ceiling::new("links", MAX_LINKS)));
+}
+
+#[test]
+fn a_full_table_of_dynamic_nodes_learns_no_further_one() {
+    let attached = |role, address: &str, dynamic| {
+        let node = || Terminus::Node {
+            address: Some(address),
+            dynamic,
+        };
+        let attach = Attach {
+            source: node(),
+            target: node(),
+            ..link("l", OUT, role)
+        };
+        let mut link = Link::new(Client, &attach);
+        link.attach(Client, &attach, None);
+        link
+    };
+    let mut nodes = DynamicNodes::default();
+    for number in 0..=MAX_LINKS {
+        nodes.learn(&attached(Role::Sender, &number.to_string(), true));
+    }
+
+    for (number, is_known) in [(MAX_LINKS - 1, true), (MAX_LINKS, false)] {
+        let mut consumer = attached(Role::Receiver, &number.to_string(), false);
+        nodes.mark(&mut consumer);
+        assert_eq!(consumer.is_dynamic(), is_known, "{number}");
+    }
 }
