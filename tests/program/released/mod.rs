@@ -273,7 +273,8 @@ fn the_log_and_top_keep_their_json_keys() {
         include_str!("commit_cb43c04/top-keys.txt"),
         include_str!("version_0_1_9/top-keys.txt"),
         include_str!("version_0_1_10/top-keys.txt"),
-        include_str!("version_0_1_11/top-keys.txt")
+        include_str!("version_0_1_11/top-keys.txt"),
+        include_str!("version_0_1_13/top-keys.txt")
     );
     for pointer in keys.lines() {
         assert!(report.pointer(pointer).is_some(), "{pointer}: {report}");

@@ -160,3 +160,19 @@ fn a_snapshot_of_0_1_12_keeps_the_rules_of_its_problems_and_the_addresses_of_its
     let plan: Value = serde_json::from_slice(&plan.unwrap().stdout).unwrap();
     assert_eq!(plan["newly_denied"][0]["client"], "door", "{plan}");
 }
+
+#[test]
+fn a_snapshot_of_0_1_13_keeps_the_one_delayed_device_of_a_user() {
+    let top = top_report(&format!("{FOLDER}/snapshots/version-1-sole-id.json"));
+    for (path, expected) in [
+        ("/problems/0/kind", "client delayed"),
+        ("/problems/0/sole_id", "meter7"),
+        ("/attention/0/name", "sensor"),
+        ("/attention/0/who", "sensor › meter7"),
+        ("/by_user/0/selector", "user:camera"),
+        ("/by_client/0/selector", "user:camera,client:door"),
+    ] {
+        assert_eq!(top.pointer(path), Some(&json!(expected)), "{path}");
+    }
+    assert!(top["by_client"][1]["no_selector"].is_string(), "{top}");
+}
