@@ -317,9 +317,9 @@ declare_flags! {
     #[argh(option, arg_name = "N", default = "1", from_str_fn(values::count))]
     threads: usize,
 
-    /// the memory that fast connections may borrow for larger buffers; half as much again fits buffers to
-    /// their messages; auto is a quarter of the container's memory limit and at most 512Mi, or 128Mi
-    /// without a limit [default: auto]
+    /// the memory that fast connections may borrow for larger buffers; allow 1.5 times this size, because
+    /// connections with frequent messages can take more; auto is a quarter of the container's memory limit
+    /// and at most 512Mi, or 128Mi without a limit [default: auto]
     #[argh(option, arg_name = "SIZE|auto", default = "None", from_str_fn(values::size_or_auto))]
     buffer_memory: Option<ByteSize>,
 
