@@ -1,6 +1,6 @@
 //! Finds the observed clients that a new line of `--deny` would shut out.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -79,7 +79,13 @@ pub(super) fn uncertain_rules<'c>(
 
     // A client without names is known by its only IP address.
     let has_name = |names: &ClientKey| names.user.is_some() || names.client.is_some();
-    let is_in_period = |row: &&ClientRow| observed.window.is_none_or(|it| was_active(row, it));
+    // A class of sizes dates its latest message, however small. That date is a client's if the class has no other sender.
+    let classes = observed.classes.iter().filter(|it| it.senders.len() == 1);
+    let sole_senders = HashSet::<_>::from_iter(classes.map(|class| &class.largest.client));
+    let is_in_period = |row: &&ClientRow| {
+        sole_senders.contains(&row.sums.client)
+            || observed.window.is_none_or(|time| was_active(row, time))
+    };
     let rows = observed.clients.iter().filter(is_in_period);
     let possible = rows.flat_map(|row| {
         let has_others = !row.peers.is_complete() && has_name(&row.sums.client);

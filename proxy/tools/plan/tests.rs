@@ -318,6 +318,13 @@ async fn only_a_client_within_the_period_casts_doubt_on_a_denial() {
     send_from(&mut site, "retired", [9]);
     assert!(has_doubt(&site, 30));
 
+    // After a day, the counts have forgotten that message, but its class has not.
+    for _ in 0..3 * 6 {
+        site.skip(DAY / 6).await;
+    }
+    site.send("fleet", "current", "t", 100_000);
+    assert_eq!([2, 30].map(|days| has_doubt(&site, days)), [false, true]);
+
     let mut site = TestSite::new("");
     site.node.0.services.traffic.expect_earlier_sizes();
     crate::tools::snapshot::restore(state.as_bytes(), &site.node.0.services).unwrap();
