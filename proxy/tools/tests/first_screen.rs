@@ -89,19 +89,51 @@ async fn the_overview_only_counts_the_entries_that_have_ended() {
     }
     site.skip(130).await;
     site.send("gone", "c", "t", 4_000);
-    site.node.reload("--max-message-size 1Ki");
+    site.node.reload("--max-message-size 4Ki");
     let calm = "Nothing needs attention now (4 earlier; press 2 for all)";
     Desk::new(site.report()).expect("", &[calm, "!refused"]);
 
-    site.send("new", "c", "t", 4_000);
+    site.send("new", "c", "t", 5_000);
     let mut desk = Desk::new(site.report());
     let current = "NEEDS ATTENTION (4 earlier; press 2 for all)";
     desk.expect("", &[current, "new 1 refused", "!ended", "!deleted"]);
-    desk.expect("2", &["a 1 refused 2m ended", "rule deleted"]);
+    desk.expect("2", &["a 1 refused 2m rule changed", "rule deleted"]);
     assert_eq!(
         json!(site.report())["attention"].as_array().unwrap().len(),
         5
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reload_ends_a_refusal_only_if_the_message_would_pass() {
+    const CALM: &str = "Nothing needs attention now";
+    for (before, after, expected) in [
+        (
+            "--max-message-size 10Ki",
+            "--max-message-size 12Ki",
+            "cam 1 refused",
+        ),
+        ("--max-message-size 10Ki", "--max-message-size 1Mi", CALM),
+        (
+            "--limit user:cam=10Ki",
+            "--limit user:cam=1Ki",
+            "cam 1 refused",
+        ),
+        (
+            "--limit user:cam=10Ki",
+            "--max-message-size 1Ki",
+            "cam 1 refused",
+        ),
+        ("--limit user:cam=10Ki", "", CALM),
+    ] {
+        let mut site = TestSite::new(before);
+        site.send("cam", "c", "t", 20_000);
+        site.node.reload(after);
+        Desk::new(site.report()).expect("", &[expected]);
+
+        site.skip(130).await;
+        Desk::new(site.report()).expect("", &[CALM]);
+    }
 }
 
 #[test]

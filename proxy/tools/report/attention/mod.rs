@@ -17,7 +17,7 @@ use super::links::linked;
 use super::marks::{Closeness, percent};
 use super::recency::Recency;
 use super::search::FoundBy;
-use super::{FullReport, GroupDirection, GroupReport, Mark};
+use super::{FullReport, GroupDirection, GroupReport, Mark, OversizedReport};
 use crate::services::traffic::Outdated;
 use crate::tools::shared::text::{bytes, count, exact_limit};
 
@@ -238,6 +238,15 @@ fn over_limit(
         }
     };
 
+    // A reload has not ended the refusals of a sender that is over its new limit too.
+    let is_still_over = way.is_some_and(|it| it.standing == Some(Closeness::Over));
+    let recency = |entry: &OversizedReport| match Recency::of_refusal(full, entry) {
+        Recency::Ended if is_still_over => {
+            Recency::of_age(full, entry.message.age_seconds).max(Recency::Recent)
+        }
+        recency => recency,
+    };
+
     let rows = by_kind.into_iter().filter_map(|(kind, refusals)| {
         let entries = linked(&full.oversized, &refusals);
         let messages = entries.clone().map(|it| &it.message);
@@ -247,7 +256,7 @@ fn over_limit(
         // A sender may have met several rules. If one is still in force, the entry must not say that its rule is gone.
         let most_current = entries.min_by_key(|it| {
             let is_gone = it.outdated.is_some_and(|mark| mark != Outdated::Ended);
-            (Recency::of_refusal(full, it), is_gone)
+            (recency(it), is_gone)
         })?;
 
         let listed = messages
@@ -261,7 +270,7 @@ fn over_limit(
         };
         let mut entry = Attention {
             several_clients: linked(&full.oversized, &refusals).any(|it| it.several_clients),
-            recency: Recency::of_refusal(full, most_current),
+            recency: recency(most_current),
             outdated: most_current.outdated,
             age_seconds: messages.map(|it| it.age_seconds).min(),
             refusals: refusals.clone(),
