@@ -159,7 +159,7 @@ impl<S: Socket> Pump<S> {
     }
 
     /// Waits until the client's login can overtake no bytes of its earlier connections.
-    pub(super) async fn await_takeover(&mut self, broker: &str) {
+    pub(super) async fn await_takeover(&mut self) {
         poll_fn(|cx| {
             self.register_login(cx);
             Poll::Ready(())
@@ -167,7 +167,7 @@ impl<S: Socket> Pump<S> {
         .await;
         if let Some(takeover) = &mut self.takeover {
             takeover
-                .wait(&self.shared, broker, &mut *self.gate, &mut self.record)
+                .wait(&self.shared, &mut *self.gate, &mut self.record)
                 .await;
         }
     }

@@ -79,7 +79,7 @@ async fn connect<S: Socket>(
 ) -> Option<Result<BrokerConnection<S>, ConnectError>> {
     pump.pause_handshake();
     let began = Instant::now();
-    pump.await_takeover(broker).await;
+    pump.await_takeover().await;
 
     let draining = &shared.services.lifecycle.draining;
     let shutdown = async {

@@ -6,8 +6,8 @@
 //! Only bytes that sizegate can see count, and the rest of a begun message. Waiting for a silence would collect the
 //! logins of several devices with one id and release them together, so that each cuts off the one before it.
 //!
-//! Logins that wait keep their order, whether they are held or their broker is away. A device that has given up with a
-//! DISCONNECT or a subscription behind its login would otherwise replace its own next connection.
+//! A login takes its position when its hold begins. A device that has given up with a DISCONNECT or a subscription
+//! behind its login would otherwise replace its own next connection.
 //!
 //! Anybody can send a name. So until the broker has accepted a connection, it replaces no entry of an accepted one, and
 //! delays only logins with its own address and credentials. Those have to wait, because some clients publish and leave
@@ -21,7 +21,6 @@ use gate::contract::Standing;
 use gate::internal::RelayGate;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::dial_and_retry::REDIAL;
 use crate::relay::Relay;
 use crate::relay::closing::StreamState;
 use crate::relay::forwarder::{Awaited, Forwarder};
@@ -80,33 +79,30 @@ impl Takeover {
     pub(in crate::relay) async fn wait(
         &mut self,
         shared: &Relay,
-        broker: &str,
         gate: &mut dyn RelayGate,
         record: &mut ConnectionRecord,
     ) {
         // The turns of a hold have forwarded nothing.
         self.last_forwarded = None;
 
-        // The wait is a part of `--connect-timeout`, and must leave time for the dial.
-        let (began, timeout) = (Instant::now(), shared.flags.connect_timeout);
-        let patience = MAX_WAIT.min(timeout / 2);
-        let usual_end = began + patience;
-        // An earlier login cannot give way while the broker is away, so its time counts from the last failed attempt.
-        let end_after_outage = || {
-            let missed = shared.services.brokers.last_missed(broker).unwrap_or(began);
-            let latest = began + timeout.saturating_sub(REDIAL);
-            latest.min(missed + patience).max(usual_end)
-        };
-
-        let waits: [(_, &(dyn Fn() -> Instant + Sync)); 2] = [
-            (self.earlier_login.take(), &end_after_outage),
-            (self.registration.ask(self.client), &|| usual_end),
+        // The wait is a part of `--connect-timeout`, and must leave time for the dial. An outage does not prolong it,
+        // because a script's logins would then all reach the broker when it is back, and cut each other off.
+        let deadline = Instant::now() + MAX_WAIT.min(shared.flags.connect_timeout / 2);
+        let releases = [
+            self.earlier_login.take(),
+            self.registration.ask(self.client),
         ];
-        for (release, end) in waits {
-            let Some(release) = release else { continue };
+        for release in releases.into_iter().flatten() {
             record.reached(Milestone::AwaitingOldConnection, Some(gate));
             // Most logins do not wait, so their task reserves no space for the timers.
-            if !Box::pin(is_released(shared, release, end)).await {
+            let is_released = Box::pin(async {
+                tokio::select! {
+                    biased;
+                    released = timeout_at(deadline, release) => released.is_ok(),
+                    () = drain_grace(shared) => false,
+                }
+            });
+            if !is_released.await {
                 record.reached(Milestone::WaitTimedOut, Some(gate));
                 shared.services.metrics.families.reconnect_timeouts.inc();
                 return;
@@ -224,23 +220,6 @@ impl Takeover {
     }
 }
 
-/// Whether a connection gives way in time. `end` may name a later time when it is asked again.
-async fn is_released(shared: &Relay, mut release: Release, end: impl Fn() -> Instant) -> bool {
-    let in_time = async {
-        while timeout_at(end(), &mut release).await.is_err() {
-            if end() <= Instant::now() {
-                return false;
-            }
-        }
-        true
-    };
-    tokio::select! {
-        biased;
-        is_released = in_time => is_released,
-        () = drain_grace(shared) => false,
-    }
-}
-
 /// Completes a moment after the shutdown has begun. Without its wait, a login would have reached the broker before
 /// that, so it gets such a moment for the wait, and another for its dial.
 pub(in crate::relay) async fn drain_grace(shared: &Relay) {
@@ -248,7 +227,7 @@ pub(in crate::relay) async fn drain_grace(shared: &Relay) {
     sleep(shared.flags.linger.min(MAX_WAIT) / 4).await;
 }
 
-/// The longest wait of a login while its broker can be reached. A twin with the same id may never stop sending.
+/// The longest wait of a login. A twin with the same id may never stop sending.
 const MAX_WAIT: Duration = Duration::from_secs(2);
 /// After this and two round trips, the rest of a message is no longer expected. Linux resends a lost segment after about 200 ms.
 const MIN_SILENCE: Duration = Duration::from_millis(250);
