@@ -230,8 +230,13 @@ impl Pacer {
                 self.events.report_overflow(Arc::clone(rule));
             }
         }
+
+        // A cancel that could not pass at first is tried again only behind a few messages. Many would put its worker so
+        // far ahead of the rate that other clients at its address could not log in.
+        let tries_cancel = findings.has_cancelled
+            || findings.has_waiting_cancel && self.rates.is_small(findings.batch);
         findings.has_left && self.rates.allow_overdraft(Overdraft::All)
-            || findings.has_cancelled && self.rates.allow_overdraft(Overdraft::Cancel)
+            || tries_cancel && self.rates.allow_overdraft(Overdraft::Cancel)
             || findings.has_overtaken
     }
 

@@ -49,9 +49,9 @@ pub(super) enum Overdraft {
 
 /// Traffic in the units of both kinds of rate.
 #[derive(Clone, Copy, Debug, Default)]
-struct Amount {
-    messages: u64,
-    bytes: u64,
+pub(super) struct Amount {
+    pub(super) messages: u64,
+    pub(super) bytes: u64,
 }
 
 /// The connection's position among those that wait for one bucket.
@@ -141,6 +141,15 @@ impl Rates {
             self.overdraft = overdraft;
         }
         lets_more_pass
+    }
+
+    /// Whether these messages take so little time at each rate that a cancel behind them can hold no login.
+    pub(super) fn is_small(&self, Amount { messages, bytes }: Amount) -> bool {
+        self.rates.iter().all(|rate| {
+            let is_bytes = rate.kind == QuotaKind::Bytes;
+            let units = if is_bytes { bytes } else { messages };
+            rate.bucket.is_small_backlog(units)
+        })
     }
 
     /// Makes the client wait again once the buffered messages that were allowed to pass at once are gone.

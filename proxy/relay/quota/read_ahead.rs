@@ -12,6 +12,7 @@ use gate::contract::{FrameKind, FrameRole, Outline};
 use gate::internal::RelayGate;
 use tokio::io::AsyncRead;
 
+use super::rates::Amount;
 use crate::relay::forwarder::buffers::Buffer;
 use crate::services::memory::{Budget, Loan, Priority};
 
@@ -23,6 +24,10 @@ pub(in crate::relay) struct ReadAhead {
     loan: Loan,
     /// The start of the first frame that was not looked at. It may be beyond the bytes.
     scanned: usize,
+    /// The end of the last cancel that still waits, or 0; `cancel_end <= scanned`.
+    cancel_end: usize,
+    /// What was looked at since the buffer was last empty.
+    batch: Amount,
 }
 
 /// What reading ahead has found.
@@ -32,13 +37,15 @@ pub(in crate::relay) struct AheadFindings {
     pub(in crate::relay) has_overtaken: bool,
     /// Whether the client has closed its connection, by its protocol or its socket.
     pub(in crate::relay) has_left: bool,
-    /// Whether the new frames include the cancel of a consumer. It is reported only once, so a worker whose cancel may
-    /// not pass now waits for all its earlier messages. If these passed early later on, the worker would get so far
-    /// ahead of its rate that other clients at its address could not log in.
+    /// Whether the new frames include the cancel of a consumer.
     pub(in crate::relay) has_cancelled: bool,
+    /// Whether any cancel waits behind the messages, even one that was reported before.
+    pub(in crate::relay) has_waiting_cancel: bool,
     pub(in crate::relay) is_full: bool,
     /// All bytes that wait.
     pub(in crate::relay) bytes: usize,
+    /// All that has waited since the client last caught up.
+    pub(super) batch: Amount,
 }
 
 impl ReadAhead {
@@ -55,6 +62,10 @@ impl ReadAhead {
     pub(in crate::relay) fn consume(&mut self, len: usize) {
         self.buffer.consume(len);
         self.scanned = self.scanned.saturating_sub(len);
+        self.cancel_end = self.cancel_end.saturating_sub(len);
+        if self.buffer.is_empty() {
+            self.batch = Amount::default();
+        }
         if self.buffer.capacity() > MIN_CAPACITY.max(4 * self.buffer.len()) {
             self.resize(2 * self.buffer.len());
         }
@@ -106,18 +117,27 @@ impl ReadAhead {
         let mut frames = Vec::new();
         let mut has_left = false;
         let mut has_cancelled = false;
+        let mut overtaken = 0;
 
         while let Some(rest) = bytes.get(at..)
             && let Outline::Frame(len, role) = gate.outline(rest)
             && let Some((_, kind)) = gate.frame_kind(rest)
         {
             has_left |= kind == FrameKind::Close;
-            has_cancelled |= kind == FrameKind::Cancel;
+            if kind == FrameKind::Cancel {
+                has_cancelled = true;
+                self.cancel_end = at + len - overtaken;
+            }
             if role == FrameRole::Overtakes {
                 if len > rest.len() || frames.len() == MAX_OVERTAKING {
                     break;
                 }
                 frames.push(at..at + len);
+                overtaken += len;
+            }
+            self.batch.messages += u64::from(role == FrameRole::Message);
+            if kind == FrameKind::Payload {
+                self.batch.bytes += len as u64;
             }
             at += len;
         }
@@ -129,8 +149,10 @@ impl ReadAhead {
             has_overtaken: !frames.is_empty(),
             has_left,
             has_cancelled,
+            has_waiting_cancel: self.cancel_end > 0,
             is_full: self.room() == 0,
             bytes: self.buffer.len(),
+            batch: self.batch,
         }
     }
 

@@ -15,7 +15,7 @@ use gate::policy::Quota;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use super::debts::MAX_DEBT;
+use super::debts::{LARGE_DEBT, MAX_DEBT};
 use crate::services::lock::lock;
 
 /// Nanoseconds since the start of the program.
@@ -90,6 +90,11 @@ impl Bucket {
     /// Whether cancels may cause further debt.
     pub(crate) fn permits_cancel_debt(&self, now: Nanos) -> bool {
         self.cancels_paid_at.load(Relaxed) <= now.saturating_add(MAX_CANCEL_DEBT)
+    }
+
+    /// Whether this amount fits between the most that cancels may owe and the debt that holds logins.
+    pub(crate) fn is_small_backlog(&self, amount: u64) -> bool {
+        self.time(amount) <= LARGE_DEBT - MAX_CANCEL_DEBT
     }
 
     /// Lets other messages pass as if this amount had not been charged.

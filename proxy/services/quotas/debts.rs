@@ -211,7 +211,7 @@ fn entry<T: Default>(table: &mut HashMap<u64, T>, key: u64) -> Option<&mut T> {
 /// One burst must not lock a client out for long.
 pub(super) const MAX_DEBT: Nanos = 120 * SECOND;
 /// A smaller debt only delays messages.
-const LARGE_DEBT: Nanos = 60 * SECOND;
+pub(super) const LARGE_DEBT: Nanos = 60 * SECOND;
 /// A loop shows only with its second burst. The third one is held for the time of both.
 const MAX_ADDRESS_DEBT: Nanos = 2 * MAX_DEBT - LARGE_DEBT;
 /// While one client uses up a shared rate, its neighbours leave a few delayed messages behind too. That is no loop.

@@ -231,24 +231,64 @@ async fn the_first_cancel_of_a_worker_does_not_wait_for_the_cancels_of_others() 
 /// The neighbour has the worker's names and address, so the worker's debt would hold its logins.
 #[tokio::test(start_paused = true)]
 async fn a_worker_that_cancels_behind_its_results_waits_itself_and_holds_no_neighbour() {
-    let shared = with_rules(RATE);
-    let mut worker = amqp_worker(&shared).await;
-    let jobs = tokio::spawn(async move {
-        for _ in 0..12 {
-            let start = Instant::now();
-            publish_and_cancel(&mut worker, 300).await;
-            // Its own 30 s, and at most two minutes of debt.
-            assert!(start.elapsed() <= 150 * SECOND);
-        }
-    });
+    let per_second = amqp091::published(10).len() * 10;
+    let rules = [RATE, &format!("--rate {per_second}B/s")];
+    let batches = [1, 50, 100, 300].into_iter();
+    for (rules, results) in batches.flat_map(|results| rules.map(|rules| (rules, results))) {
+        let shared = with_rules(rules);
+        let mut worker = amqp_worker(&shared).await;
+        let jobs = tokio::spawn(async move {
+            for _ in 0..3_600 / results.max(30) {
+                let start = Instant::now();
+                publish_and_cancel(&mut worker, results).await;
+                // Its own 30 s, and at most two minutes of debt.
+                assert!(start.elapsed() <= 150 * SECOND);
+            }
+        });
 
-    while !jobs.is_finished() {
-        sleep(5 * SECOND).await;
-        let login = Instant::now();
-        amqp_worker(&shared).await;
-        assert_eq!(login.elapsed(), Duration::ZERO);
+        while !jobs.is_finished() {
+            sleep(5 * SECOND).await;
+            let login = Instant::now();
+            amqp_worker(&shared).await;
+            assert_eq!(login.elapsed(), Duration::ZERO, "{rules} {results}");
+        }
+        jobs.await.unwrap();
     }
-    jobs.await.unwrap();
+}
+
+/// The neighbour has the worker's names and address, so it logs in with 55 s of debt. Cancels are permitted at 50 s.
+#[tokio::test(start_paused = true)]
+async fn a_cancel_behind_one_result_does_not_wait_for_all_the_debt_of_a_neighbour() {
+    let per_second = amqp091::published(10).len() * 10;
+    for rules in [RATE, &format!("--rate {per_second}B/s")] {
+        let shared = with_rules(rules);
+        let mut worker = amqp_worker(&shared).await;
+        publish_and_cancel(&mut worker, 560).await;
+
+        let mut neighbour = amqp_worker(&shared).await;
+        let start = Instant::now();
+        publish_and_cancel(&mut neighbour, 1).await;
+        assert_eq!(start.elapsed().as_secs(), 5, "{rules}");
+    }
+}
+
+/// The cancels of another worker leave 55 s of debt, so no cancel is permitted in the first 5 s.
+#[tokio::test(start_paused = true)]
+async fn a_cancel_that_has_passed_at_the_rate_releases_no_later_messages() {
+    let shared = with_rules(RATE);
+    let (mut worker, mut other) = (amqp_worker(&shared).await, amqp_worker(&shared).await);
+    publish_and_cancel(&mut worker, 11).await;
+    publish_and_cancel(&mut other, 550).await;
+
+    // The heartbeats overtake, which moves the cancel forward.
+    let (message, heartbeats) = (amqp091::published(10), amqp091::heartbeat().repeat(500));
+    let (cancel, later) = (amqp091::cancel(1, "c", false), message.repeat(80));
+    let sent = [&message[..], &heartbeats, &cancel, &later].concat();
+    let start = Instant::now();
+    worker.bench.client.write_all(&sent).await.unwrap();
+    let arrived = [heartbeats, message, cancel, later].concat();
+    expect(&mut worker.broker, &arrived).await;
+    assert_eq!(start.elapsed().as_secs(), 8);
 }
 
 #[tokio::test(start_paused = true)]
