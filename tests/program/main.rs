@@ -38,6 +38,7 @@ mod limits_file;
 mod live;
 mod local_user;
 mod log;
+mod manifests;
 #[cfg(target_os = "linux")]
 mod memory;
 #[cfg(target_os = "linux")]
