@@ -40,6 +40,9 @@ jobs:
       - uses: actions/checkout@v7
       - run: rustup update stable --no-self-update
       - uses: Swatinem/rust-cache@v2
+        with:
+          # After an update of the runner's image, a cached `cargo` can act as `rustup-init`.
+          cache-bin: false
       # The benchmark uses system calls that only Linux has.
       - run: cargo test --locked --workspace --exclude sizegate-bench
       - run: cargo run --locked --example demo
@@ -55,6 +58,25 @@ jobs:
       - run: cargo install --locked --debug cargo-deny@0.19.0
       - run: tests/run format lints page-lints licences advisories
 
+  oldest-rust:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v7
+      - run: rustup default "$(sed -n 's/^rust-version = "\(.*\)"$/\1.0/p' Cargo.toml)"
+      - uses: Swatinem/rust-cache@v2
+      - run: cargo check --locked --lib --bins
+
+  documentation:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v7
+      # A new warning of a newer rustdoc must not stop a release.
+      - run: rustup default 1.95.0
+      - uses: Swatinem/rust-cache@v2
+      - run: tests/run documentation
+
   semver:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
@@ -64,13 +86,20 @@ jobs:
           fetch-depth: 0
       # The pinned cargo-semver-checks reads rustdoc's JSON, which changes with Rust.
       - run: rustup default 1.95.0
+      # Under target/, this action keeps only what cargo has built, so the installed tool needs another folder.
       - uses: Swatinem/rust-cache@v2
+        with:
+          cache-directories: ${{ runner.temp }}/semver
+          key: ${{ hashFiles('tests/steps/semver') }}
       - run: tests/run semver
+        env:
+          SIZEGATE_TEST_SEMVER: ${{ runner.temp }}/semver
 
+  # Also runs for each push to main, so that a tag is not the first to find a fault.
   # What is published is built without a cache.
   build:
-    if: github.ref_type == 'tag'
-    needs: [test, brokers, lints, semver]
+    if: github.event_name == 'push'
+    needs: [test, brokers, lints, oldest-rust, documentation, semver]
     strategy:
       matrix:
         include:
@@ -92,6 +121,7 @@ jobs:
           docker cp "$container:/sizegate" target/image
           docker cp "$container:/licenses" target/image
       - name: Compare the version with the tag
+        if: github.ref_type == 'tag'
         run: test "$(target/image/sizegate --version)" = "sizegate ${GITHUB_REF_NAME#v} (${GITHUB_SHA:0:7})"
       - name: Package the program, and try it in front of mosquitto
         run: |
@@ -100,12 +130,14 @@ jobs:
           cp target/debian/sizegate_*.deb "target/publish/sizegate_${GITHUB_REF_NAME#v}_$ARCH.deb"
           tar -czf "target/publish/sizegate-$GITHUB_REF_NAME-linux-$ARCH.tar.gz" LICENSE -C target/image sizegate licenses
       - uses: actions/upload-artifact@v7
+        if: github.ref_type == 'tag'
         with:
           name: ${{ matrix.arch }}
           path: target/publish
 
   # Only this job publishes, so nothing is pushed unless both architectures have passed.
   release:
+    if: github.ref_type == 'tag'
     needs: build
     runs-on: ubuntu-24.04
     permissions:
