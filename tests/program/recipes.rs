@@ -20,14 +20,17 @@ fn the_celery_recipe_covers_tasks_and_results() {
 }
 
 #[test]
-fn the_home_assistant_recipe_covers_the_bridge_and_cameras() {
+fn the_home_assistant_recipe_covers_discovery_the_bridge_and_cameras() {
+    let firmware = "address:zigbee2mqtt/bridge/request/device/ota_update/update";
     let limits = [
         ("address:zigbee2mqtt/bridge/devices", 8 * MI),
         ("address:zigbee2mqtt/bridge/response/backup", 8 * MI),
+        (firmware, 8 * MI),
         ("address:zigbee2mqtt_2/bridge/devices", 8 * MI),
         ("address:cameras/yard/image", 4 * MI),
         ("address:zigbee2mqtt/kitchen/lamp", 128 * KI),
-        ("address:homeassistant/light/lamp/config", 128 * KI),
+        ("address:homeassistant/light/lamp/config", MI),
+        ("address:homeassistant/device/plant/config", MI),
     ];
     let page = include_str!("../../docs/integrations/home-assistant.md");
     check(page, "mqtt", &limits);
@@ -40,7 +43,9 @@ fn the_sparkplug_recipe_covers_any_group_node_and_device() {
         ("address:spBv1.0/Plant.North/DBIRTH/Line1/Oven", 8 * MI),
         ("address:spBv1.0/Plant/NDATA/Line1", 8 * MI),
         ("address:spBv1.0/Plant/DDATA/Line1/Oven", 8 * MI),
-        ("address:spBv1.0/Plant/NCMD/Line1", 128 * KI),
+        ("address:spBv1.0/Plant/NCMD/Line1", 8 * MI),
+        ("address:spBv1.0/Plant/DCMD/Line1/Oven", 8 * MI),
+        ("address:spBv1.0/Plant/NDEATH/Line1", 128 * KI),
         ("address:spBv1.0/STATE/scada", 128 * KI),
     ];
     let page = include_str!("../../docs/integrations/sparkplug.md");
