@@ -110,6 +110,28 @@ fn the_text_lists_all_counted_reasons() {
 }
 
 #[test]
+fn the_flood_in_the_readme_has_the_measured_figures() {
+    let measured = table(
+        include_str!("../../docs/reference/performance.md"),
+        "| limit | broker's peak memory | CPU for each message | another client's p99 | sender is cut |",
+    );
+    let shown = table(
+        include_str!("../../README.md"),
+        "| limit | broker's peak memory | the other client's wait | the flooding client |",
+    );
+    assert!(!shown.is_empty());
+
+    for row in shown {
+        let name = row[0].trim_matches('*');
+        let source = measured.iter().find(|it| it[0] == name).expect(name);
+        assert_eq!([&row[1], &row[2]], [&source[1], &source[3]], "{name}");
+
+        let stays = row[3].starts_with("stays") || row[3].starts_with("keeps");
+        assert_eq!(source[4], if stays { "0 %" } else { "100 %" }, "{name}");
+    }
+}
+
+#[test]
 fn each_recognition_names_a_test_that_exists() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let sources = ["proxy", "tests"].map(|it| files_in(&root.join(it), "rs"));

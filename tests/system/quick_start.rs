@@ -37,7 +37,6 @@ fn the_example_of_the_readme_also_refuses_200_mb_and_needs_no_rule() {
     let broker = "echo max_packet_size 250000000 >FILE; mosquitto -c FILE -p";
     let larger = page
         .replace("1500000", "200000000")
-        .replace("1500019", "200000020")
         .replace("mosquitto -p", broker);
     let without_rule = page.replace("--limit 'address:backup/#=8Mi'", "");
     assert!(without_rule != page);
