@@ -1,11 +1,11 @@
 //! The commands of the quick starts print what the pages show.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::{Running, installed, program, python};
+use crate::support::{Running, SpringBoot, installed, program, python};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
@@ -54,7 +54,11 @@ fn rabbitmq() {
 fn spring() {
     let page = include_str!("../../docs/integrations/spring.md");
     check_libraries_and_flags(page);
-    follow(page, [5672, 5680]);
+    for version in SpringBoot::ALL {
+        let folder = tempfile::tempdir().unwrap();
+        symlink(version.libraries(), folder.path().join("lib")).unwrap();
+        follow_in(folder.path(), page, [5672, 5680]);
+    }
 }
 
 #[test]
@@ -108,8 +112,9 @@ fn follow(page: &str, ports: [u16; 2]) {
 /// the `text` blocks, where `...` stands for any text.
 fn follow_in(folder: &Path, page: &str, ports: [u16; 2]) {
     let mut script = "ip link set lo up\n".to_owned();
-    // Maven cannot reach its repository from here, so it provides the installed libraries instead.
-    script += &format!("mvn() {{ ln -s '{ROOT}/target/test-java/libraries' lib; }}\n");
+    // Maven cannot reach its repository from here, so it provides the installed libraries, unless the test has chosen others.
+    script +=
+        &format!("mvn() {{ [ -e lib ] || ln -s '{ROOT}/target/test-java/libraries' lib; }}\n");
     let mut ports = ports.into_iter();
     for block in blocks(page, "```sh\n") {
         script += block;

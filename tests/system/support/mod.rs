@@ -9,6 +9,7 @@ mod prometheus;
 mod quorum_queue;
 mod rabbitmq;
 mod round_trip;
+mod spring_boot;
 
 pub use ::support::*;
 pub use driver::{Driver, JAVA};
@@ -19,3 +20,4 @@ pub use prometheus::Prometheus;
 pub use quorum_queue::QuorumQueue;
 pub use rabbitmq::{RabbitMq, Release};
 pub use round_trip::{AfterRefusal, RoundTrip};
+pub use spring_boot::SpringBoot;

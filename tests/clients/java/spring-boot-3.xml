@@ -1,0 +1,15 @@
+<?xml version="1.0" encoding="UTF-8"?>
+<!-- The manual's code must work with Spring Boot 3 too. pom.xml has Spring Boot 4. -->
+<project xmlns="http://maven.apache.org/POM/4.0.0">
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>sizegate</groupId>
+  <artifactId>spring-boot-3</artifactId>
+  <version>0</version>
+  <dependencies>
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-starter-amqp</artifactId>
+      <version>3.5.7</version>
+    </dependency>
+  </dependencies>
+</project>
