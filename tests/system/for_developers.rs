@@ -114,7 +114,7 @@ fn the_pages_name_the_tested_versions() {
         ("paho", tools, " paho-mqtt=="),
         ("MQTT.js", tools, "(mqtt@"),
         ("Qpid JMS", java, "qpid-jms-client"),
-        ("Spring Boot", boot_3, "spring-boot-starter-amqp"),
+        ("Spring Boot", boot_3, "spring-boot-starter-parent"),
         ("Spring Boot", java, "spring-boot-starter-rabbitmq"),
     ];
 
