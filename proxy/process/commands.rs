@@ -17,7 +17,8 @@ use crate::tools::{self, IDLE, live};
 /// Carries out a command line, with the program's name first. Returns the configuration if the proxy is to run.
 pub(crate) fn carry_out(argv: &[OsString]) -> Result<Option<Setup>, EarlyExit> {
     let words: Vec<_> = argv.iter().skip(1).map(|it| it.to_string_lossy()).collect();
-    let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
+    let mut words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
+    with_usual_command(&mut words);
     let is_command = |name: &str| Command::COMMANDS.iter().any(|it| it.name == name);
 
     let (name, words) = match words[..] {
@@ -51,6 +52,20 @@ pub(crate) fn carry_out(argv: &[OsString]) -> Result<Option<Setup>, EarlyExit> {
         }
     }
     Ok(None)
+}
+
+/// Writes the name of a command in lower case, also after `help`.
+fn with_usual_command(words: &mut [&str]) {
+    for word in words.iter_mut().take(2) {
+        let commands = Command::COMMANDS.iter().map(|it| it.name);
+        let mut names = commands.chain(["explain", "version", "help"]);
+        if let Some(name) = names.find(|name| word.eq_ignore_ascii_case(name)) {
+            *word = name;
+        }
+        if *word != "help" {
+            break;
+        }
+    }
 }
 
 /// Prints the suggestion of a running sizegate or of snapshots, or the merge of several files.

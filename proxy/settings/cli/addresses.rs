@@ -114,6 +114,7 @@ impl fmt::Display for Upstream {
 }
 
 pub(crate) fn listen(value: &str) -> Result<ListenAddress, String> {
+    let value = &*value.to_ascii_lowercase();
     let (value, uses_tls, uses_websocket) = SCHEMES
         .into_iter()
         .find_map(|(scheme, tls, websocket)| Some((value.strip_prefix(scheme)?, tls, websocket)))

@@ -2,16 +2,18 @@
 //!
 //! A value follows its flag as the next word or after `=`, and `--` ends the flags. Unexpected arguments,
 //! missing values and repeated flags are all reported, each in one line. argh can do neither: it knows no
-//! `--flag=value`, and stops at the first error.
+//! `--flag=value`, and stops at the first error. `spaces.rs` and `keywords.rs` undo what people type differently.
 
 use std::collections::HashMap;
 use std::ffi::{OsStr, OsString};
 use std::iter::Peekable;
 use std::net::SocketAddr;
 
-use super::definitions::{DEFINITIONS, Flag, FlagScope, HELP, definition};
+use super::definitions::{DEFINITIONS, Definition, Flag, FlagScope, HELP, definition};
+use super::keywords::{is_keyword, usual_value};
+use super::limits_file::foreign_comment;
 use super::subcommands::subcommands;
-use super::{advice, guesses, values, without_password};
+use super::{advice, guesses, spaces, without_password};
 
 /// A flag as it was typed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,6 +68,13 @@ impl Splitter {
                 break;
             }
 
+            if self.scope == FlagScope::LimitsFile
+                && let Some(fault) = word.to_str().and_then(foreign_comment)
+            {
+                faults.push(fault);
+                break;
+            }
+
             let Some(flag) = find(&word) else {
                 faults.push(self.unknown(&word));
                 // The word after an unknown flag may be its value.
@@ -75,30 +84,8 @@ impl Splitter {
                 continue;
             };
 
-            let joined = word.to_str().and_then(|word| word.split_once('='));
-            let mut value = match (flag.value, joined) {
-                (Some(_), None) => words.next_if(|word| find(word).is_none()),
-                (_, joined) => joined.map(|(_, value)| value.into()),
-            };
-            if let Some(value) = &mut value
-                && matches!(flag.value, Some("SIZE" | "SIZE|auto" | "DURATION" | "RULE"))
-                && value
-                    .as_encoded_bytes()
-                    .last()
-                    .is_some_and(u8::is_ascii_digit)
-            {
-                value.extend(words.next_if(|word| word.to_str().is_some_and(is_unit)));
-            }
-
-            if let Some(fault) = value
-                .as_deref()
-                .and_then(|it| split_at_comma(flag, it, &mut words))
-            {
-                faults.push(fault);
-                continue;
-            }
-
-            match self.read(flag, value) {
+            let value = value(flag, &word, &mut words);
+            match value.and_then(|value| self.read(flag, value)) {
                 Ok(flag) => typed.push(flag),
                 Err(fault) => faults.push(fault),
             }
@@ -108,10 +95,8 @@ impl Splitter {
     }
 
     /// Combines a flag and its value, or describes the error.
-    fn read(&mut self, flag: &Flag, value: Option<OsString>) -> Result<TypedFlag, String> {
+    fn read(&mut self, flag: &Flag, value: Option<String>) -> Result<TypedFlag, String> {
         let name = flag.name;
-        let value = value.map(OsString::into_string).transpose();
-        let value = value.map_err(|value| format!("{name} {}", not_utf_8(&value)))?;
         let shown = value.as_deref().map(without_password);
         let typed = TypedFlag {
             flag: name,
@@ -169,43 +154,43 @@ fn find(word: &OsStr) -> Option<&'static Flag> {
         "-V" => "--version",
         name => name,
     };
-    definition(name).map(|it| &it.flag)
+    in_any_spelling(name).map(|it| &it.flag)
 }
 
-/// Describes a list that has a space beside a comma, and so has become several words. Takes the further words.
-///
-/// Joining them would be a guess, because `user:a, client:b` may also be meant as two rules.
-fn split_at_comma(
+fn in_any_spelling(name: &str) -> Option<&'static Definition> {
+    DEFINITIONS.iter().find(|it| is_keyword(name, it.flag.name))
+}
+
+/// The value of the flag in `word`, in its usual spelling. Takes the words that belong to it.
+fn value(
     flag: &Flag,
-    value: &OsStr,
+    word: &OsStr,
     words: &mut Peekable<impl Iterator<Item = OsString>>,
-) -> Option<String> {
-    let has_list = matches!(flag.value, Some("RULE" | "SELECTORS" | "SELECTORS=MODE"));
-    let first = value.to_str().filter(|_| has_list)?;
-    let mut joined = first.to_owned();
-    while let Some(word) = words.next_if(|word| {
-        let word = word.to_string_lossy();
-        !word.starts_with('-') && (joined.ends_with(',') || word.starts_with(','))
-    }) {
-        joined += &word.to_string_lossy();
+) -> Result<Option<String>, String> {
+    let joined = word.to_str().and_then(|word| word.split_once('='));
+    if flag.value.is_none() {
+        return Ok(joined.map(|(_, value)| value.to_owned()));
     }
 
-    let name = flag.name;
-    (joined != first).then(|| {
-        format!(
-            "{name} {}: a space beside a comma ends the value; write {name} {} if all of it has to match, or repeat {name} for separate rules",
-            without_password(first),
-            without_password(&joined),
-        )
-    })
-}
+    // A file or a user may have a name such as `--Check`, so only the usual spelling of a flag is no value.
+    let is_value = |word: &OsString| {
+        let typed = word.to_str().map_or("", name);
+        find(word).is_none_or(|flag| typed.starts_with("--") && typed != flag.name)
+    };
+    let first = match joined {
+        Some((_, "")) => spaces::next_if(words, |_| true).unwrap_or_default(),
+        Some((name, value)) if name.ends_with(' ') => value.trim_start().to_owned(),
+        Some((_, value)) => value.to_owned(),
+        None => match words.next_if(is_value).map(OsString::into_string) {
+            None => return Ok(None),
+            Some(Err(word)) => return Err(format!("{} {}", flag.name, not_utf_8(&word))),
+            Some(Ok(word)) if word == "=" => spaces::next_if(words, |_| true).unwrap_or(word),
+            Some(Ok(word)) => spaces::without_equals_sign(flag, &word).to_owned(),
+        },
+    };
 
-/// Whether a word is the unit of the number before it, as in `1 MiB` without quotation marks.
-fn is_unit(word: &str) -> bool {
-    let one = format!("1{}", word.split('/').next().unwrap_or(word));
-    word.starts_with("msg")
-        || word.starts_with(char::is_alphabetic)
-            && (values::size(&one).is_ok() || values::duration(&one).is_ok())
+    let value = spaces::whole_value(flag, &first, words)?;
+    Ok(Some(usual_value(flag, &value)))
 }
 
 /// Names the flag that was probably meant.
@@ -223,7 +208,7 @@ fn advise(name: &str, scope: FlagScope) -> String {
 }
 
 fn no_flag(word: &str, scope: FlagScope) -> String {
-    let (example, meant) = match (scope, definition(&format!("--{}", name(word)))) {
+    let (example, meant) = match (scope, in_any_spelling(&format!("--{}", name(word)))) {
         (FlagScope::LimitsFile, meant) => (
             "--limit user:alice=1Mi",
             meant.filter(|it| it.scope == scope),

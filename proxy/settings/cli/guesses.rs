@@ -8,7 +8,7 @@ use super::subcommands::subcommands;
 
 /// The error for a first word that is no command, if its intent is clear.
 pub(crate) fn unknown_command(word: &str) -> Option<String> {
-    if word.starts_with('-') || word == "help" {
+    if word.starts_with('-') || word.eq_ignore_ascii_case("help") {
         return None;
     }
     // Several flags contain these words, but as a command each asks for a list.

@@ -5,7 +5,7 @@
 
 use std::ffi::OsString;
 
-use certs::text::{clean, is_dash};
+use certs::text::{clean, decode, is_dash};
 
 use super::argv::Splitter;
 use super::definitions::{FlagScope, definition};
@@ -18,9 +18,10 @@ impl Invocation {
         let mut splitter = Splitter::new(FlagScope::LimitsFile);
         let mut all = Vec::new();
         for (number, text) in (1..).zip(clean(text).lines()) {
-            let (flags, mut faults) = match shlex::split(&for_shell(text)) {
-                Some(words) => splitter.split(words.into_iter().map(OsString::from)),
-                None => {
+            let (flags, mut faults) = match (words(text), foreign_comment(text)) {
+                (_, Some(fault)) => (Vec::new(), vec![fault]),
+                (Some(words), None) => splitter.split(words.into_iter().map(OsString::from)),
+                (None, None) => {
                     let text = without_url_password(text);
                     let fault = format!("{text:?}: a quotation mark is not closed");
                     (Vec::new(), vec![fault])
@@ -57,6 +58,51 @@ impl Invocation {
 
         (merged, all)
     }
+}
+
+/// The text of a file. Its comments may be in Latin-1, or in another encoding that extends ASCII. The error is the first
+/// line with such bytes anywhere else, because a name in a guessed encoding could miss its client.
+pub(crate) fn decode_limits_file(bytes: &[u8]) -> Result<String, usize> {
+    let is_utf_16 = matches!(bytes, [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..]);
+    if is_utf_16 || str::from_utf8(bytes).is_ok() {
+        return decode(bytes);
+    }
+
+    // A byte is in a comment if the words of its line do not depend on it.
+    let [one, other] = ['a', 'b'].map(|letter| clean(&with_invalid_bytes(bytes, |_| letter)));
+    for (number, (one, other)) in (1..).zip(one.lines().zip(other.lines())) {
+        if one != other && foreign_comment(one).is_none() && words(one) != words(other) {
+            return Err(number);
+        }
+    }
+
+    // Latin-1 has only control characters below 0xA0, one of which would end the line.
+    Ok(with_invalid_bytes(bytes, |byte| match byte {
+        0xA0.. => char::from(byte),
+        _ => char::REPLACEMENT_CHARACTER,
+    }))
+}
+
+/// Decodes UTF-8, with a character for each invalid byte.
+fn with_invalid_bytes(bytes: &[u8], character: impl Fn(u8) -> char) -> String {
+    let mut text = String::new();
+    for chunk in bytes.utf8_chunks() {
+        text.push_str(chunk.valid());
+        text.extend(chunk.invalid().iter().map(|&byte| character(byte)));
+    }
+    text
+}
+
+/// The error for a text that begins like a comment of another file format.
+pub(super) fn foreign_comment(text: &str) -> Option<String> {
+    let mut marks = ["//", ";"].into_iter();
+    let mark = marks.find(|mark| text.trim_start().starts_with(mark))?;
+    Some(format!("`{mark}` does not begin a comment: use # instead"))
+}
+
+/// The words of a line before its comment; none if a quotation mark is not closed.
+fn words(line: &str) -> Option<Vec<String>> {
+    shlex::split(&for_shell(line))
 }
 
 /// A line with plain dashes, spaces and quotation marks around its value. Names within the value stay as they are.

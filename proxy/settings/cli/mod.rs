@@ -16,11 +16,13 @@ mod derived;
 mod flags;
 mod guesses;
 pub(crate) mod help;
+mod keywords;
 mod limits_file;
 mod man;
 mod passwords;
 mod per_listener;
 mod plural;
+mod spaces;
 mod stop;
 pub(crate) mod subcommands;
 mod values;
@@ -35,6 +37,8 @@ pub use definitions::{Flag, flags, in_effect, typed_flags};
 pub(crate) use definitions::{ON_BROKER_DOWN, ON_OVERSIZE_FOR, TLS_CLIENT_AUTH, quoted};
 pub(crate) use flags::Flags;
 pub(crate) use guesses::unknown_command;
+pub(crate) use keywords::{is_keyword, usual_selectors};
+pub(crate) use limits_file::decode_limits_file;
 pub(crate) use passwords::without_url_password;
 pub(crate) use per_listener::ListenerTlsFlags;
 pub(crate) use plural::counted;
@@ -111,7 +115,8 @@ impl Invocation {
 /// The valid flags among some words, and a description of every error.
 pub(crate) fn read(words: impl Iterator<Item = OsString>) -> (Invocation, Vec<String>) {
     let mut words = words.peekable();
-    let help = words.next_if(|word| word == "help").map(|_| HELP.into());
+    let help = words.next_if(|word| word.eq_ignore_ascii_case("help"));
+    let help = help.map(|_| HELP.into());
     let mut splitter = argv::Splitter::new(FlagScope::CommandLine);
     let (mut typed, mut faults) = splitter.split(help.into_iter().chain(words));
     faults.extend(aliases::translate(&mut typed).err());

@@ -7,7 +7,8 @@ use std::time::Duration;
 use argh::{ArgsInfo, FromArgs};
 
 use super::definitions::{Flag, flags};
-use super::{EarlyExit, listen_address, meant};
+use super::spaces::without_equals_sign;
+use super::{EarlyExit, is_keyword, listen_address, meant};
 
 /// The subcommands that argh parses. `explain` is not among them, because it takes the flags of the proxy.
 #[derive(Debug, FromArgs, ArgsInfo)]
@@ -157,7 +158,12 @@ fn port(word: &str) -> Result<u16, String> {
 pub(crate) fn parse<T: FromArgs>(command: &str, words: &[&str]) -> Result<T, EarlyExit> {
     let found = subcommands().into_iter().find(|it| it.name == command);
     let flags = found.map(|it| it.flags).unwrap_or_default();
-    let words = for_argh(command, &flags, words);
+    let usual = usual_words(&flags, words);
+    let words = for_argh(
+        command,
+        &flags,
+        &Vec::from_iter(usual.iter().map(String::as_str)),
+    );
     T::from_args(&["sizegate", command], &words).map_err(|exit| {
         let output = exit.output.trim_end();
         match output.strip_prefix("Unrecognized argument: ") {
@@ -179,6 +185,42 @@ pub(crate) fn parse<T: FromArgs>(command: &str, words: &[&str]) -> Result<T, Ear
             None => EarlyExit::usage(output.lines()),
         }
     })
+}
+
+/// The words with each flag in its usual spelling, and without spaces around the `=` before its value.
+fn usual_words(flags: &[Flag], typed: &[&str]) -> Vec<String> {
+    let mut words = Vec::new();
+    let mut typed = typed.iter().copied().peekable();
+    while let Some(word) = typed.next_if(|word| *word != "--") {
+        let (name, joined) = word.split_once('=').unzip();
+        let name = name.unwrap_or(word);
+        let Some(flag) = flags.iter().find(|it| is_keyword(name, it.name)) else {
+            words.push(word.to_owned());
+            continue;
+        };
+
+        let value = match joined {
+            None if flag.value.is_some() => typed.next().map(|it| without_equals_sign(flag, it)),
+            Some(value) if name.ends_with(' ') => Some(value.trim_start()),
+            _ => joined,
+        };
+        // In `top --filter= 1883`, the filter is empty.
+        let is_value = |next: &&str| {
+            let is_address = flag.value == Some("TEXT") && wanted_address(next).is_ok();
+            (*next == "-" || !next.starts_with('-')) && !is_address
+        };
+        let value = match (joined, value) {
+            (Some(""), _) | (None, Some("=")) => typed.next_if(is_value).or(value),
+            _ => value,
+        };
+        words.push(match value {
+            Some(value) => format!("{}={value}", flag.name),
+            None => flag.name.to_owned(),
+        });
+    }
+
+    words.extend(typed.map(str::to_owned));
+    words
 }
 
 /// The words that are neither flags nor their values.

@@ -95,7 +95,7 @@ fn every_invalid_argument_is_reported_in_one_line() {
         (&["--bogus=1"], "unknown flag \"--bogus\": "),
         (&["-x"], "unknown flag \"-x\": "),
         (&["-"], "unknown flag \"-\": "),
-        (&["--Linger", "1s"], "unknown flag \"--Linger\": "),
+        (&["--Lingr", "1s"], "unknown flag \"--Lingr\": "),
         (
             &["--max-message", "1Mi"],
             "unknown flag \"--max-message\": ",
@@ -190,8 +190,8 @@ fn every_invalid_argument_is_reported_in_one_line() {
             "--on-oversize \"drop\": expected reject, detach or close",
         ),
         (
-            &["--on-unknown", "Close"],
-            "--on-unknown \"Close\": expected close or forward",
+            &["--on-unknown", "Closed"],
+            "--on-unknown \"Closed\": expected close or forward",
         ),
         (
             &["--mqtt-size", "body"],

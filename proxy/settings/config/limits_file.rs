@@ -8,7 +8,7 @@ use std::sync::Arc;
 use gate::protocols::Settings;
 
 use super::{Problem, Problems, Warning, check_values, limits, warnings};
-use crate::settings::cli::Invocation;
+use crate::settings::cli::{Invocation, decode_limits_file};
 
 /// The command line with the valid flags of the file, and the problems with all others.
 pub(crate) fn merge(
@@ -96,7 +96,7 @@ pub(crate) fn read_text_from(source: io::Result<impl Read>) -> Result<Arc<str>, 
     if bytes.len() as u64 > MOST_BYTES {
         return Err("larger than 8 MiB".to_owned());
     }
-    certs::text::decode(&bytes)
+    decode_limits_file(&bytes)
         .map(Arc::from)
         .map_err(|line| format!("line {line}: expected UTF-8, or UTF-16 with a byte order mark"))
 }

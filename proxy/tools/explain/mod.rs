@@ -16,7 +16,7 @@ use super::live::ask_for_snapshot;
 use super::snapshot::{NodeLimits, Snapshots};
 use crate::services::names::without_signatures;
 use crate::settings::cli::subcommands::{RUNNING, wanted_address};
-use crate::settings::cli::{self, EarlyExit, counted};
+use crate::settings::cli::{self, EarlyExit, Flag, counted, is_keyword};
 use crate::settings::config::report::LIMITS;
 use crate::settings::config::selectors::corrected;
 use crate::settings::config::{Setup, limits_file};
@@ -31,14 +31,13 @@ pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
     let mut faults = Vec::new();
 
     for word in words {
-        let is_value = flags.last().is_some_and(|last| {
-            known
-                .iter()
-                .any(|flag| last == flag.name && flag.value.is_some())
-        });
-        match word.to_str().filter(|_| !is_value) {
-            Some("-h" | "--help" | "help") => return Ok(EXPLAIN_HELP.to_owned()),
-            Some(word) if word == RUNNING.name => is_running = true,
+        let previous = flags.last().and_then(|last| last.to_str());
+        let is_value = |word: &str| previous.is_some_and(|last| continues_flag(&known, last, word));
+        match word.to_str().filter(|word| !is_value(word)) {
+            Some(word) if ["-h", "help"].contains(&word) || is_keyword(word, "--help") => {
+                return Ok(EXPLAIN_HELP.to_owned());
+            }
+            Some(word) if is_keyword(word, RUNNING.name) => is_running = true,
             Some(word) if listen.is_none() && wanted_address(word).is_ok() => listen = Some(word),
             Some(word)
                 if word.starts_with(RUNNING.name)
@@ -53,7 +52,7 @@ pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
 
     let (line, of_flags) = cli::read(flags.into_iter());
     faults.extend(of_flags);
-    let mut text = selectors.join(",");
+    let mut text = cli::usual_selectors(&selectors.join(","));
     if is_running {
         // The rules of a snapshot have no signatures either.
         text = without_signatures(&text);
@@ -90,6 +89,17 @@ pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
         true => setup.explain(&message),
         false => MISSING_LIMITS.to_owned(),
     })
+}
+
+/// Whether a word belongs to the flag before it, although it may look like a selector or a port.
+fn continues_flag(known: &[Flag], previous: &str, word: &str) -> bool {
+    let name = previous.strip_suffix('=').unwrap_or(previous);
+    let mut with_values = known.iter().filter(|flag| flag.value.is_some());
+    with_values.any(|flag| is_keyword(name, flag.name))
+        || previous == "="
+        || word.starts_with('=')
+        // A name may end with `=` too, and the message may follow it.
+        || previous.ends_with('=') && !word.contains(':')
 }
 
 /// The answer under the limits that are in force in a running sizegate.

@@ -172,3 +172,15 @@ fn a_merged_file_denies_each_client_of_any_file_once() {
     let denied = file.lines().filter(|line| line.starts_with("--deny"));
     assert_eq!(denied.count(), 3, "{file}");
 }
+
+#[test]
+fn lines_that_differ_only_in_their_spelling_are_merged() {
+    let file = merged_lines([
+        "--LIMIT User:Bob = 8Mi\n--on_oversize Close\n--rate client:m= 5msg/s",
+        "--limit user:Bob=2Mi\n--on-oversize close\n--rate client:m=5msg/s",
+    ]);
+    assert!(file.contains("8Mi") && !file.contains("2Mi"), "{file}");
+    for word in ["Bob", "oversize", "--rate"] {
+        assert_eq!(file.matches(word).count(), 1, "{file}");
+    }
+}

@@ -44,7 +44,7 @@ fn a_guess_gets_one_line_with_the_command_signal_or_flag_that_was_meant() {
     for (line, advice) in [
         ("sugest --from a.json", "mean sizegate suggest?"),
         ("help verfy", "mean sizegate verify?"),
-        ("Explain user:a", "mean sizegate explain?"),
+        ("Explian user:a", "mean sizegate explain?"),
         ("snap", "mean sizegate snapshot?"),
         ("status", "mean sizegate top?"),
         ("--top", "mean sizegate top?"),

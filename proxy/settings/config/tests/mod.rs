@@ -2,6 +2,7 @@ mod guesses;
 mod input;
 mod redirect;
 mod rule_kinds;
+mod spellings;
 mod warnings;
 
 use std::ffi::OsString;
