@@ -7,6 +7,7 @@ use gate::policy::{AddressSyntax, Limit};
 use gate::{Direction, VerdictKind};
 
 use super::change::PlannedChange;
+use super::edits::FlagEdit;
 use crate::services::brokers::{RuleUse, protocol_of};
 use crate::services::traffic::{Note, ProblemKind, SizeClass};
 use crate::tools::report::observed::{Observed, UNDATED};
@@ -46,6 +47,34 @@ pub(super) fn warnings(PlannedChange { now, then, .. }: &PlannedChange) -> Vec<&
         warnings.push("This file suspends the default limit and all rules with --dry-run.");
     }
     warnings
+}
+
+/// The note for an operator who wants to stop a client, which no rule does in a dry run.
+pub(super) fn about_restraints(
+    PlannedChange { now, then, .. }: &PlannedChange,
+    edits: &[FlagEdit],
+) -> Option<&'static str> {
+    let is_affected = |flag: &str| match now.is_dry_run() {
+        true => edits.iter().any(|edit| edit.sets(flag)),
+        false => then.line.has(flag),
+    };
+    if !then.is_dry_run()
+        || !["--deny", "--rate", "--connections"]
+            .into_iter()
+            .any(is_affected)
+    {
+        return None;
+    }
+
+    let is_in_file = then.line.lines_of("--dry-run").all(|line| line.is_some());
+    Some(match is_in_file {
+        true => {
+            "This file would stop nobody: with --dry-run, no client is denied, delayed or held. Remove --dry-run, and comment out the limits that you are still trying."
+        }
+        false => {
+            "This file would stop nobody: with --dry-run, no client is denied, delayed or held. Restart sizegate without --dry-run on its command line, which enforces all limits."
+        }
+    })
 }
 
 /// How the file may refuse messages that pass today, also those that were never seen.
@@ -200,5 +229,8 @@ fn about_flags(change: &PlannedChange, observed: &[&Observed]) -> Vec<String> {
     notes.into_iter().map(str::to_owned).collect()
 }
 
+/// Follows the verdict that something would be refused.
+pub(super) const NOT_YET: &str =
+    "While --dry-run is set, sizegate refuses nothing and stops nobody.";
 /// An operator who has mended these learns of the others then.
 const MAX_ABOVE_BROKER: usize = 8;

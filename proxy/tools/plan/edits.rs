@@ -32,6 +32,11 @@ impl FlagEdit {
         }
     }
 
+    /// Whether it adds this flag, or gives it another value.
+    pub(super) fn sets(&self, flag: &str) -> bool {
+        self.then.is_some() && self.flag.split(' ').next() == Some(flag)
+    }
+
     pub(super) fn text(&self) -> String {
         let [now, then] = [&self.now, &self.then].map(|value| {
             let value = value.as_deref()?;

@@ -60,6 +60,9 @@ pub(super) struct Forecast<'a> {
     /// The note that a node could not load its state. It changes no exit code.
     #[serde(skip)]
     pub(super) missing_state: Option<String>,
+    /// The note that a dry run keeps the file from doing what it seems to. It changes no exit code.
+    #[serde(skip)]
+    pub(super) dry_run: Option<&'static str>,
     #[serde(skip)]
     pub(super) window: Option<Duration>,
     #[serde(skip)]
@@ -283,7 +286,14 @@ impl<'a> Forecast<'a> {
     /// Adds the changes and the notes. `sent` has the classes of all nodes.
     fn describe(&mut self, group: &NodeGroup<'_>, sent: &[&SizeClass]) {
         let (change, observed) = (&group.change, &group.observed);
-        self.changes.extend(edits(change));
+        let edits = edits(change);
+        let is_refusing = !self.newly_refused.is_empty() || !self.newly_denied.is_empty();
+        let stops_nobody = caveats::about_restraints(change, &edits);
+        let refuses_nothing = (change.then.is_dry_run() && is_refusing).then_some(caveats::NOT_YET);
+        self.dry_run = stops_nobody.or(self.dry_run).or(refuses_nothing);
+        self.notes.extend(stops_nobody.map(String::from));
+        self.changes.extend(edits);
+
         for warning in caveats::warnings(change) {
             self.warnings.insert(warning);
             self.notes.insert(warning.to_owned());

@@ -26,6 +26,7 @@ pub(super) fn text(forecast: &Forecast<'_>) -> String {
             !forecast.warnings.contains(note.as_str())
                 && !forecast.doubts.contains(*note)
                 && forecast.short_watch.as_ref() != Some(note)
+                && forecast.dry_run != Some(note.as_str())
                 && forecast.missing_state.as_ref() != Some(note)
         });
 
@@ -139,6 +140,7 @@ fn verdict(forecast: &Forecast<'_>) -> Vec<String> {
     lines.extend(forecast.warnings.iter().copied().map(String::from));
     lines.extend(forecast.missing_state.clone());
     lines.extend(forecast.short_watch.clone());
+    lines.extend(forecast.dry_run.map(String::from));
     lines
 }
 

@@ -359,3 +359,36 @@ async fn a_denial_names_a_device_that_only_shares_an_id() {
     let rule = "--deny user:fleet,client:twin,peer:10.0.0.1";
     assert_eq!(denied_by(&site, rule), "10.0.0.1");
 }
+
+#[test]
+fn the_verdict_says_that_a_dry_run_stops_nobody() {
+    const NOBODY: &str = "This file would stop nobody";
+    let last_line = |now: &str, file: &str| {
+        let node = Node::new(now);
+        node.send("sensor", "meter7", "t", 2_000);
+        let text = with_forecast(&node, file, output::text);
+        assert!(text.matches(NOBODY).count() <= 1, "{text}");
+        text.lines().last().unwrap().to_owned()
+    };
+    for rule in [
+        "--deny client:meter7",
+        "--deny client:absent",
+        "--rate client:meter7=5msg/s",
+        "--connections 1",
+    ] {
+        let dry_run = format!("--dry-run\n{rule}");
+        assert!(
+            last_line("--dry-run", &dry_run).starts_with(NOBODY),
+            "{rule}"
+        );
+        assert!(last_line(rule, &dry_run).starts_with(NOBODY), "{rule}");
+        assert!(
+            !last_line(&dry_run, "--dry-run").contains("nobody"),
+            "{rule}"
+        );
+        assert!(!last_line("--dry-run", rule).contains("nobody"), "{rule}");
+    }
+    assert!(
+        last_line("--dry-run", "--dry-run\n--max-message-size 1Ki").contains("refuses nothing")
+    );
+}
