@@ -78,6 +78,20 @@ pageTest("the busiest client is one click from its own selector", async (visit, 
   await visit.has("dialog", "Client a › cam*", "Selector None. Its client id has a wildcard");
 });
 
+pageTest("an entry leads to the selector of its only client", async (visit, page) => {
+  const { url, listen } = await startSizegate(broker, "--max-message-size=10Ki");
+  const clients = /** @type {const} */ ([["sensor", "meter3", 30_000], ["sensor", "meter7", 10], ["camera", "cam1", 9500], ["camera", "cam2", 10]]);
+  for (const [user, client, size] of clients) await publish(listen, { user, client, topic: `site/${client}`, sizes: [size] });
+  await reportWhen(url, report => report.by_client.length === 4 && report.attention.length === 2);
+  await visit.openReal(url);
+  await visit.has("#attention", "1 refused sensor › meter3", "Near its limit camera › cam1");
+  for (const [user, client] of [clients[0], clients[2]]) {
+    await page.click(`#attention >> text=${user} › ${client}`);
+    await visit.has("dialog", `Selector user:${user},client:${client}`, `Largest went to site/${client}`);
+    await page.click("#close");
+  }
+});
+
 pageTest("a dry run never says that a message was refused", async (visit, page) => {
   const { url, listen } = await startSizegate(broker, "--max-message-size=1Ki", "--dry-run");
   await publish(listen, { client: "cam7", topic: "image", sizes: [100, 65_537] });

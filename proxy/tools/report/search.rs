@@ -346,7 +346,8 @@ impl Indexer<'_> {
 /// `common` has the terms that all of its problems share.
 fn of_attention(item: &Attention, common: &[usize], full: &FullReport) -> FoundBy {
     let mut found_by = FoundBy::new();
-    match item.row {
+    // A finding may lead to a client's row, but its problems have more terms.
+    match item.row.filter(|_| item.problems.is_empty()) {
         Some(RowIndex::ByUser(at)) if !item.by_vhost.is_empty() => {
             found_by.extend(linked(&full.by_user, &[at]).flat_map(|row| &row.found_by))
         }

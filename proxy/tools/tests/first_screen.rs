@@ -96,8 +96,8 @@ async fn the_overview_only_counts_the_entries_that_have_ended() {
     site.send("new", "c", "t", 5_000);
     let mut desk = Desk::new(site.report());
     let current = "NEEDS ATTENTION (4 earlier; press 2 for all)";
-    desk.expect("", &[current, "new 1 refused", "!ended", "!deleted"]);
-    desk.expect("2", &["a 1 refused 2m rule changed", "rule deleted"]);
+    desk.expect("", &[current, "new › c 1 refused", "!ended", "!deleted"]);
+    desk.expect("2", &["a › c 1 refused 2m rule changed", "rule deleted"]);
     assert_eq!(
         json!(site.report())["attention"].as_array().unwrap().len(),
         5
@@ -111,18 +111,18 @@ async fn a_reload_ends_a_refusal_only_if_the_message_would_pass() {
         (
             "--max-message-size 10Ki",
             "--max-message-size 12Ki",
-            "cam 1 refused",
+            "cam › c 1 refused",
         ),
         ("--max-message-size 10Ki", "--max-message-size 1Mi", CALM),
         (
             "--limit user:cam=10Ki",
             "--limit user:cam=1Ki",
-            "cam 1 refused",
+            "cam › c 1 refused",
         ),
         (
             "--limit user:cam=10Ki",
             "--max-message-size 1Ki",
-            "cam 1 refused",
+            "cam › c 1 refused",
         ),
         ("--limit user:cam=10Ki", "", CALM),
     ] {

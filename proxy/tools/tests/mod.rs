@@ -5,6 +5,7 @@ mod busy_addresses;
 mod cases;
 mod crowded_sites;
 mod first_screen;
+mod fleets;
 mod loops;
 mod mixed_sites;
 mod random_sites;

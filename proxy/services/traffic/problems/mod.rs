@@ -7,7 +7,6 @@
 pub(super) mod kind;
 pub(super) mod loops;
 
-use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
@@ -85,7 +84,7 @@ pub(crate) struct ProblemReport {
     /// The client id, if the problem concerns only one client of that user.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) client_id: Option<String>,
-    /// The client id, for as long as a rate or a connection limit has had this effect on only one client of that user.
+    /// The client id, for as long as only one client of that user, or of that IP address, has had this problem.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) sole_id: Option<String>,
     /// The vhost of that client.
@@ -167,7 +166,11 @@ impl ProblemReport {
     fn of_client(kind: &ProblemKind, fields: &ConnectionFields<'_>, text: &str) -> Self {
         let [vhost, user, _, id, _] =
             names(fields).map(|name| name.filter(|name| !name.is_empty()));
+        let second_name = id
+            .as_ref()
+            .filter(|id| user.as_ref().is_some_and(|user| user != *id));
         Self {
+            sole_id: second_name.map(|id| id.to_string()),
             client: user.or(id).map(Into::into),
             vhost: vhost.map(Into::into),
             claimed_client: claimed_client(fields).map(Into::into),
@@ -178,18 +181,16 @@ impl ProblemReport {
 
     /// A problem that a rule causes. Its text is that rule.
     pub(crate) fn of_rule(kind: &ProblemKind, fields: &ConnectionFields<'_>, rule: &str) -> Self {
-        let [_, user, _, id, _] = names(fields);
-        let is_second_name = |id: &Cow<'_, str>| {
-            !id.is_empty()
-                && user
-                    .as_ref()
-                    .is_some_and(|user| !user.is_empty() && user != id)
-        };
+        let mut problem = Self::of_client(kind, fields, rule);
+        let claimed_name = claimed_name(fields);
+        // The logins from one IP address share a problem, which keeps only the latest claim.
+        if !fields.is_accepted && fields.identity.user.is_none() {
+            problem.sole_id.clone_from(&claimed_name);
+        }
         Self {
-            sole_id: id.filter(is_second_name).map(String::from),
-            claimed_name: claimed_name(fields),
+            claimed_name,
             rule: Some(without_signatures(rule)),
-            ..Self::of_client(kind, fields, rule)
+            ..problem
         }
     }
 
@@ -327,6 +328,7 @@ impl ProblemList {
         let mut problem = ProblemReport {
             peers,
             count: found.connections,
+            sole_id: None,
             ..ProblemReport::of_client(&kind, fields, &text)
         };
         if kind == ProblemKind::LoginFlood {

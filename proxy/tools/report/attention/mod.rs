@@ -3,6 +3,7 @@
 //! One row stands for all refusals of a sender, or for all problems of a kind or of a rule.
 //! A sender is a user, or a client without one.
 
+mod clients;
 mod problems;
 #[cfg(test)]
 mod tests;
@@ -13,6 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use gate::Direction;
 use serde::Serialize;
 
+use self::clients::Fleet;
 use super::links::linked;
 use super::marks::{Closeness, percent};
 use super::recency::Recency;
@@ -33,8 +35,14 @@ pub(crate) struct Attention {
     /// What the views show instead of that name, which may be that of a whole fleet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) who: Option<String>,
+    /// For an entry about the sizes of a user, the index in `by_client` of the client in `who`.
+    #[serde(skip)]
+    pub(crate) client_row: Option<usize>,
     pub(crate) summary: String,
     pub(crate) detail: String,
+    /// What a terminal shows instead. It begins with the size and the limit, because a narrow one cuts off the end.
+    #[serde(skip)]
+    pub(crate) brief: Option<String>,
     pub(crate) count: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) age_seconds: Option<u64>,
@@ -108,12 +116,21 @@ pub(super) fn attention(full: &FullReport) -> Vec<Attention> {
     for direction in Direction::ALL {
         for (index, row) in senders(full) {
             for mut whole in of_sender(full, row, direction) {
-                let parts = row.by_vhost.iter();
-                for mut part in parts.flat_map(|part| of_sender(full, part, direction)) {
-                    if part.kind == whole.kind && !part.refusals.is_empty() {
-                        part.row = Some(index);
-                        whole.by_vhost.push(part);
+                let fleet = || Some(Fleet::new(full, row.user.as_ref()?, direction));
+                for in_vhost in &row.by_vhost {
+                    for mut part in of_sender(full, in_vhost, direction) {
+                        if part.kind == whole.kind && !part.refusals.is_empty() {
+                            if let Some(fleet) = fleet() {
+                                fleet.within(in_vhost).name_client(&mut part);
+                            }
+                            part.row = Some(index);
+                            whole.by_vhost.push(part);
+                        }
                     }
+                }
+
+                if let Some(fleet) = fleet() {
+                    fleet.name_client(&mut whole);
                 }
                 whole.row = Some(index);
                 list.push(whole);
@@ -200,10 +217,15 @@ fn of_unlisted_senders(full: &FullReport, direction: Direction) -> Vec<Attention
             by_name.entry(name).or_default().push(at);
         }
     }
-    by_name
-        .iter()
-        .flat_map(|(name, entries)| over_limit(full, name, direction, entries, None))
-        .collect()
+
+    let mut list = Vec::new();
+    for (name, refusals) in by_name {
+        for mut entry in over_limit(full, name, direction, &refusals, None) {
+            Fleet::new(full, name, direction).name_client(&mut entry);
+            list.push(entry);
+        }
+    }
+    list
 }
 
 /// A row for the refusals among these entries of `oversized`, and one for those of a dry run.
@@ -283,6 +305,8 @@ fn over_limit(
                 false => without_flag(&latest.rule).to_owned(),
             };
             entry.detail = format!("up to {}; the latest exceeded {limit}", bytes(largest.size));
+            let excess = compared(largest.size, largest.limit);
+            entry.brief = Some(format!("{excess}; the latest exceeded {limit}"));
         }
         Some(entry)
     });
@@ -307,6 +331,7 @@ fn other_marked_rules(full: &FullReport, list: &[Attention]) -> Vec<Attention> {
         entries.push(Attention {
             row: Some(RowIndex::Rules(at)),
             detail: format!("{} of {}", bytes(size), exact_limit(limit)),
+            brief: Some(compared(size, limit)),
             ..about_size(kind, name, Direction::ToBroker, 0, largest, &rule.rule)
         });
     }
@@ -343,6 +368,10 @@ fn about_size(
         false => format!("the rule is {}", without_flag(rule)),
     };
     let bound = if messages > 1 { "up to " } else { "" };
+    let origin = match is_default(rule) {
+        true => "default",
+        false => without_flag(rule),
+    };
 
     Attention {
         kind,
@@ -350,11 +379,21 @@ fn about_size(
         name: name.to_owned(),
         summary,
         detail: format!("{bound}{}; {source}", bytes(largest.size)),
+        brief: Some(format!(
+            "{} ({origin})",
+            compared(largest.size, largest.limit)
+        )),
         count: messages,
         largest: Some(largest),
         rule: Some(rule.to_owned()),
         ..Attention::default()
     }
+}
+
+/// A size beside its limit, as in `2.9Mi > 1Mi` or `7Mi of 8Mi`.
+fn compared(size: u64, limit: u64) -> String {
+    let relation = if size > limit { ">" } else { "of" };
+    format!("{} {relation} {}", bytes(size), exact_limit(limit))
 }
 
 fn is_default(rule: &str) -> bool {

@@ -4,13 +4,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Attention, Severity};
+use super::{Attention, RowIndex, Severity};
 use crate::services::names::MARK;
 use crate::services::telemetry::Restraint;
 use crate::services::traffic::{MAX_OF_KIND, ProblemReport};
 use crate::settings::cli::counted;
 use crate::tools::report::FullReport;
-use crate::tools::report::links::linked;
+use crate::tools::report::links::{indexes, linked};
 use crate::tools::report::recency::Recency;
 use crate::tools::shared::text::{AFTER_USER, denied_clients, with_backlog, with_hint};
 
@@ -101,6 +101,15 @@ fn finding(full: &FullReport, matter: Matter<'_>, indexes: Vec<usize>) -> Option
         age_seconds: Some(latest.age_seconds),
         ..Attention::default()
     };
+    // One device of a fleet may have all of these problems, although the name is its user or its IP address.
+    let client = sole_client(&problems).filter(|_| names.len() == 1);
+    if let Some(client) = client {
+        finding.who = Some(client.text()).filter(|who| *who != finding.name);
+        finding.row = client.row(full, &problems).map(RowIndex::ByClient);
+    } else if names.len() == 1 && problems.iter().any(|it| it.client.is_some()) {
+        finding.row = row_without_user(full, &finding.name).map(RowIndex::ByClient);
+    }
+
     match (matter, latest.id()) {
         (Matter::Rule(rule), _) => describe_rule(&mut finding, rule, &problems),
         (Matter::Kind(_), None) => {}
@@ -121,6 +130,67 @@ fn finding(full: &FullReport, matter: Matter<'_>, indexes: Vec<usize>) -> Option
     finding.count = of_summary.map(|it| it.count).fold(0, u64::saturating_add);
     finding.problems = indexes;
     Some(finding)
+}
+
+/// The names of a client with an id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Device<'a> {
+    user: Option<&'a String>,
+    id: &'a String,
+}
+
+impl<'a> Device<'a> {
+    /// None if the problem has had several clients, or one without an id.
+    fn of(problem: &'a ProblemReport) -> Option<Self> {
+        let name = problem.client.as_ref().or(problem.claimed_name.as_ref());
+        let id = problem.sole_id.as_ref().or(problem.id());
+        let id = id.filter(|_| problem.earlier_clients.is_empty())?;
+        let user = name.filter(|name| *name != id);
+        Some(Self { user, id })
+    }
+
+    fn text(self) -> String {
+        match self.user {
+            Some(user) => format!("{user}{AFTER_USER}{}", self.id),
+            None => self.id.clone(),
+        }
+    }
+
+    /// Its index in `by_client`.
+    fn row(self, full: &FullReport, problems: &[&ProblemReport]) -> Option<usize> {
+        // A rule applies to the names that a login claims. Any other failed login may be a stranger's.
+        if problems
+            .iter()
+            .any(|it| it.client.is_none() && it.rule.is_none())
+        {
+            return None;
+        }
+
+        let accepted = problems.iter().find(|it| it.client.is_some());
+        let rows = indexes(&full.by_client, |row| {
+            (row.user.as_ref(), row.client.as_ref()) == (self.user, Some(self.id))
+                && accepted.is_none_or(|it| it.vhost.as_ref() == row.vhosts.first())
+        });
+        rows.first().copied().filter(|_| rows.len() == 1)
+    }
+}
+
+/// The client that has had all of these problems.
+fn sole_client<'a>(problems: &[&'a ProblemReport]) -> Option<Device<'a>> {
+    let device = Device::of(problems.first()?)?;
+    let accepted = problems.iter().filter(|it| it.client.is_some());
+    let vhosts = BTreeSet::from_iter(accepted.map(|it| &it.vhost));
+    let is_sole = vhosts.len() <= 1 && problems.iter().all(|it| Device::of(it) == Some(device));
+    is_sole.then_some(device)
+}
+
+/// The index in `by_client` of a client whose id is its only name. A problem does not tell such an id from a user.
+fn row_without_user(full: &FullReport, name: &str) -> Option<usize> {
+    let rows = indexes(&full.by_client, |row| row.is_anonymous && row.name == name);
+    let is_user = full.by_user.iter().any(|row| row.name == name);
+    rows.first()
+        .copied()
+        .filter(|_| rows.len() == 1 && !is_user)
 }
 
 /// The name by which the client of a problem is counted among those of its finding.
@@ -162,25 +232,18 @@ fn describe_rule(finding: &mut Attention, rule: &str, problems: &[&ProblemReport
         finding.detail += &format!("; also {}", further.join(", "));
     }
 
-    // A rule may restrain only one device of a fleet that shares its user.
-    let mut clients = problems.iter().map(|it| {
-        let id = it.sole_id.as_ref().or(it.claimed_client.as_ref());
-        let user = it.client.as_ref().or(it.claimed_name.as_ref());
-        user.zip(id).filter(|_| it.earlier_clients.is_empty())
-    });
-    if let Some(Some((user, id))) = clients.next()
-        && *user == finding.name
-        && clients.all(|other| other == Some((user, id)))
-    {
-        finding.who = Some(format!("{user}{AFTER_USER}{id}"));
-    }
-
     if let Some(selectors) = rule.strip_prefix("--deny ") {
         finding.name = selectors.to_owned();
         // A dry run may have counted the same clients before.
         let denials = problems.iter().filter(|it| it.kind == finding.summary);
         let clients = denied_clients(&Vec::from_iter(denials.copied()));
-        finding.who = clients.map(|clients| format!("{selectors} ({clients})"));
+        if let Some(clients) = clients {
+            finding.who = Some(format!("{selectors} ({clients})"));
+            finding.row = None;
+        } else if selectors.contains("client:") && !selectors.contains('*') {
+            // The rule names its client already.
+            finding.who = None;
+        }
     }
 }
 

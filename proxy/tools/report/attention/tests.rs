@@ -321,8 +321,8 @@ async fn what_is_happening_comes_before_what_is_recent_and_what_has_ended() {
         ])
     );
     let mut desk = Desk::new(site.report());
-    desk.expect("", &["meter7 client delayed", "!solved 1 refused"]);
-    desk.expect("/solved\n2", &["solved 1 refused 2m ended; 2Ki"]);
+    desk.expect("", &["meter7 client delayed", "!solved › c 1 refused"]);
+    desk.expect("/solved\n2", &["solved › c 1 refused 2m ended; 2Ki"]);
 
     // A snapshot lacks the backlog, so it cannot tell what has ended.
     let [_, stored] = both_reports(&site);

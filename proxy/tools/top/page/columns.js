@@ -7,7 +7,7 @@ import { note, quiet, tag } from "./dom.js";
 import { isFiltered } from "./filter.js";
 import { cellOf } from "./table.js";
 import { clientLink, nameLink, partyLink, view } from "./view.js";
-import { ago, byteRate, bytes, capitalized, count, counted, limitText, listed, messageRate, period, sizeBeside } from "./words.js";
+import { ago, byteRate, bytes, capitalized, clientText, count, counted, limitText, listed, messageRate, period, sizeBeside } from "./words.js";
 
 /** @type {Column<{age_seconds?: number}>} */
 export const WHEN = {
@@ -217,10 +217,25 @@ export function totalOf(report, rows) {
 export const subjectOf = (report, item) => [subjectLink(report, item), severalMark(item)];
 
 /** @type {(report: Report, item: Attention) => Content} */
-function subjectLink(report, { row, name, who }) {
+function subjectLink(report, item) {
+  const { row, name, who } = item;
+  const client = soleClient(report, item);
+  if (client) return clientLink(client);
   if (!row) return who ?? name;
   if (row.table === "rules") return nameLink("rule", report.rules[row.index].rule);
   return partyLink(row.table === "by_user" ? "user" : "client", report[row.table][row.index]);
+}
+
+/**
+ * The client that an entry about sizes names beside its user. A refusal has its names even if its row is gone.
+ * @type {(report: Report, item: Attention) => Group | Message | undefined}
+ */
+function soleClient(report, { kind, name, who, size, refusals }) {
+  if (!who || kind === "problem") return undefined;
+  if (refusals) return report.oversized[refusals[0]];
+  // Several vhosts may have a client with these names.
+  const named = report.by_client.filter(row => row.user === name && clientText(row) === who);
+  return named.find(row => [row.sent.largest, row.received.largest].includes(size ?? 0)) ?? named[0];
 }
 
 /**

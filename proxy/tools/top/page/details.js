@@ -132,7 +132,7 @@ function wayPart(report, group, way) {
   };
   return detailPart(capitalized(way), factList({
     ...peakFacts(traffic),
-    "Its address": traffic.largest_address,
+    "Largest went to": traffic.largest_address,
     "Now": `${byteRate(traffic.bytes_per_second)}, ${messageRate(traffic.messages_per_second)} msg/s`,
     "Last hour": !isCut(report, "hour") && sums("hour"),
     [isCut(report, "day") ? capitalized(period(report, "day")) : "Last day"]: sums("day"),
@@ -200,7 +200,7 @@ const factList = facts => tag("dl", { class: "facts" }, Object.entries(facts).ma
   value && [tag("dt", { "data-key": term }, term), tag("dd", { "data-key": term }, value)]));
 
 /**
- * The report links a rule's problem to all clients of its user, even if the rule has restrained only another one.
+ * The report links a problem to all clients of its user, even if only another one has had it.
  * @type {(report: Report, group: Group) => Report["problems"]}
  */
 const ownProblems = (report, group) => rowsAt(report.problems, group.problems)

@@ -25,7 +25,7 @@ export function drawRefusals(report, matches) {
       columns: [
         {
           heading: "Sender",
-          meaning: "The user, or a client without one. For deliveries, it is the receiver.",
+          meaning: "The user, and after › the client id if all messages are from one client. For deliveries, it is the receiver.",
           value: item => item.name,
           cell: item => subjectOf(report, item),
         },
@@ -93,8 +93,8 @@ function problemClient(report, problem) {
   const row = report.by_client.find(other => other.name === name);
   const isUser = name && report.by_user.some(user => user.user === name);
   const first = isUser ? nameLink("user", name) : row ? clientLink(row) : name ?? problem.claimed_name;
-  const id = problem.client_id === name ? undefined : problem.client_id ?? problem.sole_id ?? problem.claimed_client;
-  return [joined([first, id].filter(Boolean), quiet(AFTER_USER)), problem.earlier_clients && quiet(" (several ids)")];
+  const id = problem.client_id ?? problem.sole_id ?? problem.claimed_client;
+  return [joined([first, id !== (name ?? problem.claimed_name) && id].filter(Boolean), quiet(AFTER_USER)), problem.earlier_clients && quiet(" (several ids)")];
 }
 
 /** @type {(report: Report, label: string, rows: Problem[], most?: number) => Content} */

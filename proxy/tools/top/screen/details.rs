@@ -63,7 +63,17 @@ impl Details<'_> {
 
     fn attention(&mut self, attention: &Attention, row: &Row<'_>) {
         let full = self.scope.full;
-        match attention.row {
+        let client = attention.client_row.map(RowIndex::ByClient);
+        match client.or(attention.row) {
+            Some(RowIndex::ByClient(at)) if !attention.problems.is_empty() => {
+                self.problems(&attention.problems);
+                self.sheet.title("ITS CLIENT");
+                linked(&full.by_client, &[at]).for_each(|it| self.figures(it));
+            }
+            // The client has lost its row, and that of its user would offer the selector of the whole fleet.
+            Some(RowIndex::ByUser(_)) if attention.who.is_some() => {
+                self.refusals(&attention.refusals, 0)
+            }
             Some(RowIndex::ByUser(at)) => linked(&full.by_user, &[at]).for_each(|it| self.user(it)),
             Some(RowIndex::ByClient(at)) => {
                 linked(&full.by_client, &[at]).for_each(|it| self.group(it))
@@ -93,7 +103,8 @@ impl Details<'_> {
         }
     }
 
-    fn group(&mut self, group: &GroupReport) {
+    /// The names, the selector and the traffic of a user or a client.
+    fn figures(&mut self, group: &GroupReport) {
         self.sheet
             .field("User", group.user.as_deref().unwrap_or("none"));
         self.sheet
@@ -130,10 +141,13 @@ impl Details<'_> {
         if group.may_withhold {
             self.sheet.field("Unseen", "With MQTT 5.0 or AMQP 1.0, it is told its limit, so its library may hold back a larger message; see --no-advertise.");
         }
-        let [sent, received] =
-            [&group.sent, &group.received].map(|way| way.traffic.latest.hour.refused);
         self.way("RECEIVED", &group.received);
-        // The report links a rule's problem to all clients of its user, as released scripts expect.
+    }
+
+    fn group(&mut self, group: &GroupReport) {
+        self.figures(group);
+
+        // The report links a problem to all clients of its user, as released scripts expect.
         let is_of_another = |at: &usize| {
             let sole_id = self
                 .scope
@@ -151,6 +165,9 @@ impl Details<'_> {
             .copied()
             .filter(|at| !is_of_another(at));
         self.problems(&Vec::from_iter(own));
+
+        let [sent, received] =
+            [&group.sent, &group.received].map(|way| way.traffic.latest.hour.refused);
         self.refusals(&group.refusals, sent + received);
     }
 

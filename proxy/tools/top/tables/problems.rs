@@ -42,11 +42,12 @@ pub(crate) fn attention<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             None => &entry.name,
         };
         let several = if entry.several_clients { SEVERAL } else { "" };
+        let detail = entry.brief.as_ref().unwrap_or(&entry.detail);
         let cells = [
             (WHO, format!("{name}{several}")),
             (WHAT, entry.summary.clone()),
             (AGO, entry.age_seconds.map_or("-".into(), age)),
-            (DETAIL, with_mark(&entry.detail, entry.outdated)),
+            (DETAIL, with_mark(detail, entry.outdated)),
         ];
 
         let tone = match entry.severity {
@@ -163,7 +164,8 @@ pub(crate) fn client_names(scope: &TableScope<'_>, problem: &ProblemReport) -> S
     // The text of a refused login has its claimed name already.
     let claimed = problem.rule.as_ref().and(problem.claimed_name.as_ref());
     let user = problem.client.as_ref().or(claimed).cloned();
-    let sole_id = problem.sole_id.as_ref().filter(|_| !scope.is_printed);
+    let sole_id = problem.sole_id.as_ref();
+    let sole_id = sole_id.filter(|id| !scope.is_printed && Some(*id) != user.as_ref());
     let id = problem
         .id()
         .or(sole_id)

@@ -1,0 +1,117 @@
+//! Finds the one client of a user that has caused an entry.
+//!
+//! A fleet shares its user, so a rule for the user of an entry would hit all of its devices. An entry names a client only
+//! if that client has caused all of it. Its `name` and its `row` stay those of the user, because scripts read them.
+
+use gate::Direction;
+
+use super::{Attention, Concern};
+use crate::services::traffic::{MOST_CLIENTS, MOST_MESSAGES};
+use crate::tools::report::links::{is_row_of, linked};
+use crate::tools::report::marks::Closeness;
+use crate::tools::report::{FullReport, GroupDirection, GroupReport};
+use crate::tools::shared::text::AFTER_USER;
+
+/// The rows of the clients of one user, with their indexes in `by_client`.
+pub(super) struct Fleet<'a> {
+    full: &'a FullReport,
+    user: &'a str,
+    direction: Direction,
+    rows: Vec<(usize, &'a GroupReport)>,
+}
+
+impl<'a> Fleet<'a> {
+    pub(super) fn new(full: &'a FullReport, user: &'a str, direction: Direction) -> Self {
+        let rows = full.by_client.iter().enumerate();
+        let rows = rows.filter(|(_, row)| row.user.as_deref() == Some(user));
+        Self {
+            full,
+            user,
+            direction,
+            rows: rows.collect(),
+        }
+    }
+
+    /// Keeps the clients of a user's part for one vhost.
+    pub(super) fn within(mut self, part: &GroupReport) -> Self {
+        self.rows.retain(|(_, row)| row.vhosts == part.vhosts);
+        self
+    }
+
+    /// Adds the client to an entry about sizes, if it has only one.
+    pub(super) fn name_client(&self, entry: &mut Attention) {
+        let found = match entry.kind {
+            Concern::Refused | Concern::DryRun => self.refused_client(entry),
+            Concern::TooLow | Concern::Near => self.tight_client(entry),
+            Concern::Problem => None,
+        };
+        if let Some((id, row)) = found.filter(|(id, _)| *id != self.user) {
+            entry.who = Some(format!("{}{AFTER_USER}{id}", self.user));
+            entry.client_row = row;
+        }
+    }
+
+    /// The id and the row of the client with all refusals. The list of refusals and the rows may each lack it.
+    fn refused_client(&self, entry: &Attention) -> Option<(&'a str, Option<usize>)> {
+        let counted = |row: &GroupReport| over_limit(row.way(self.direction), entry.kind);
+        let mut rows = self.rows.iter().filter(|(_, row)| counted(row) > 0);
+        let (row, None) = (rows.next().copied(), rows.next()) else {
+            return None;
+        };
+
+        let listed = entry.refusals.iter();
+        let listed = Vec::from_iter(listed.filter_map(|&at| self.full.oversized.get(at)));
+        let first = listed.first().map(|it| &it.message.client);
+        let is_of_one = listed.iter().map(|it| &it.message.client).all(|client| {
+            first.is_some_and(|it| (&it.client, &it.vhost) == (&client.client, &client.vhost))
+                && row.is_none_or(|(_, row)| is_row_of(row, client))
+        });
+
+        // If both tables are full, they may have lost another client. Then only the count can rule that out.
+        let clients = self.full.counted_clients.max(self.full.by_client.len());
+        let has_room = self.full.oversized.len() < MOST_MESSAGES || clients < MOST_CLIENTS;
+        let messages = linked(&self.full.oversized, &entry.refusals).map(|it| it.message.messages);
+        let of_row = row.map_or(0, |(_, row)| counted(row));
+        let has_all = messages.fold(0, u64::saturating_add).max(of_row) >= entry.count;
+        if !is_of_one || !(has_room || has_all) {
+            return None;
+        }
+
+        let Some(client) = first else {
+            let (at, row) = row?;
+            return Some((row.client.as_deref()?, Some(at)));
+        };
+        // After a restart or an hour, a row may count none of its listed refusals.
+        let row = self.rows.iter().find(|(_, row)| is_row_of(row, client));
+        Some((client.client.as_deref()?, row.map(|(at, _)| *at)))
+    }
+
+    /// The id and the row of the only client that is near its limit, or whose limit is too low.
+    fn tight_client(&self, entry: &Attention) -> Option<(&'a str, Option<usize>)> {
+        let mut tight = self.rows.iter().filter(|(_, row)| {
+            let way = row.way(self.direction);
+            match way.standing {
+                Some(Closeness::Near) => entry.kind == Concern::Near,
+                Some(Closeness::Over) => entry.kind == Concern::TooLow && !way.largest_was_over,
+                None => false,
+            }
+        });
+        let (Some(&(at, row)), None) = (tight.next(), tight.next()) else {
+            return None;
+        };
+
+        // The sender of the entry's message may have lost its row.
+        let is_sender = row.way(self.direction).largest == entry.largest.as_ref()?.size;
+        is_sender.then_some((row.client.as_deref()?, Some(at)))
+    }
+}
+
+/// The messages of the last hour that were refused, or that a dry run has forwarded. A snapshot has only their sum.
+fn over_limit(way: &GroupDirection, kind: Concern) -> u64 {
+    let both = way.traffic.latest.hour.refused;
+    match (way.denied, kind) {
+        (None, _) => both,
+        (Some(denied), Concern::Refused) => denied.hour.messages,
+        (Some(denied), _) => both.saturating_sub(denied.hour.messages),
+    }
+}
