@@ -40,6 +40,25 @@ fn messages_on_a_closed_channel_or_link_are_counted_and_logged_while_their_sende
 }
 
 #[test]
+fn a_message_after_the_senders_own_close_is_logged_with_its_address_and_its_cause() {
+    for close in [amqp10::detach(LINK), amqp10::end()] {
+        let conversation = Conversation::start(&["--max-message-size=100"]);
+        let (mut client, mut broker) = conversation.greeted("amqp10");
+        pass(&mut client, &mut broker, &close, "the close");
+        client.send([message("amqp10", 0, 50), amqp10::EMPTY.to_vec()].concat());
+        broker.expect(amqp10::EMPTY, "only the frame behind the message");
+
+        let line = conversation.sidecar.nth_line(DROPPED_LINE, 1);
+        assert_eq!(field(&line, "address"), LINK.address);
+        assert!(
+            field(&line, "hint").starts_with("the client has closed"),
+            "{line}"
+        );
+        conversation.sidecar.metric_becomes(DROPPED, &[], 1.0);
+    }
+}
+
+#[test]
 fn a_publish_that_has_begun_when_a_delivery_closes_its_channel_is_counted() {
     let conversation = Conversation::start(&[
         "--max-message-size=100",

@@ -28,6 +28,9 @@ pub trait Observer {
     /// Learns of a message of any size that is dropped because sizegate has closed its channel or link.
     fn dropped_after_detach(&mut self, _direction: Direction, _address: Option<&str>) {}
 
+    /// Learns of a message of any size that is dropped because the client has sent it after its own close.
+    fn sent_after_close(&mut self, _address: Option<&str>) {}
+
     /// Learns of pre-settled messages that are lost.
     fn not_accepted(&mut self, messages: NotAccepted, meter: &mut Meter) {
         meter.reports.push(Report::NotAccepted(messages));
@@ -135,6 +138,12 @@ impl<'a> Recorder<'a> {
     #[cold]
     pub(crate) fn dropped_after_detach(&mut self, direction: Direction, address: Option<&str>) {
         self.observer.dropped_after_detach(direction, address);
+    }
+
+    /// See [`Observer::sent_after_close`].
+    #[cold]
+    pub(crate) fn sent_after_close(&mut self, address: Option<&str>) {
+        self.observer.sent_after_close(address);
     }
 
     #[cold]

@@ -19,7 +19,7 @@ pub use crate::settings::{Advertise, OnUnknown, Opening, Settings, SettingsVersi
 /// Both kinds of AMQP add to this counter.
 const DROPPED_AFTER_DETACH: OwnMetric = OwnMetric {
     name: "sizegate_messages_dropped_after_detach_total",
-    help: "AMQP messages of any size that arrived on a channel or link that sizegate had closed.",
+    help: "AMQP messages of any size that arrived on a channel or link that sizegate or their sender had closed.",
     kind: OwnMetricKind::Counter,
 };
 

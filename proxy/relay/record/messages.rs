@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use crate::services::Services;
 use crate::services::names::{ConnectionFields, bounded};
 use crate::services::telemetry::{
-    self, DroppedMessages, Incident, MessageLine, OTHER, ProtocolMetrics, RefusalEvent,
+    self, ClosedBy, DroppedMessages, Incident, MessageLine, OTHER, ProtocolMetrics, RefusalEvent,
     RefusalRemarks,
 };
 use crate::services::traffic::ProblemKind;
@@ -66,14 +66,21 @@ impl Unlogged {
 }
 
 /// Adds a dropped message. Consecutive ones with the same address share a line.
-pub(super) fn add_dropped(lines: &mut Vec<Unlogged>, direction: Direction, address: Option<&str>) {
+pub(super) fn add_dropped(
+    lines: &mut Vec<Unlogged>,
+    closed_by: ClosedBy,
+    direction: Direction,
+    address: Option<&str>,
+) {
     match lines.last_mut() {
         Some(Unlogged::Dropped(earlier))
-            if (earlier.direction, earlier.address.as_deref()) == (direction, address) =>
+            if (earlier.closed_by, earlier.direction) == (closed_by, direction)
+                && earlier.address.as_deref() == address =>
         {
             earlier.messages += 1;
         }
         _ => lines.push(Unlogged::Dropped(DroppedMessages {
+            closed_by,
             direction,
             address: address.map(str::to_owned),
             messages: 1,

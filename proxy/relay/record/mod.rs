@@ -32,8 +32,8 @@ use super::closing::{Closing, RelayEnding};
 use crate::services::Services;
 use crate::services::names::ConnectionFields;
 use crate::services::telemetry::{
-    self, ActiveConnection, ConnectionSummary, Incident, MessageLine, Milestone, NoticeState,
-    ProtocolMetrics, QuotaEvent, UNKNOWN,
+    self, ActiveConnection, ClosedBy, ConnectionSummary, Incident, MessageLine, Milestone,
+    NoticeState, ProtocolMetrics, QuotaEvent, UNKNOWN,
 };
 use crate::services::traffic::{ConnectionTraffic, ProblemKind};
 use crate::sockets::upstream::BrokerLeg;
@@ -542,7 +542,12 @@ impl Observer for ConnectionRecord {
     }
 
     fn dropped_after_detach(&mut self, direction: Direction, address: Option<&str>) {
-        messages::add_dropped(&mut self.unlogged, direction, address);
+        messages::add_dropped(&mut self.unlogged, ClosedBy::Sizegate, direction, address);
+    }
+
+    fn sent_after_close(&mut self, address: Option<&str>) {
+        let direction = Direction::ToBroker;
+        messages::add_dropped(&mut self.unlogged, ClosedBy::Sender, direction, address);
     }
 
     fn not_accepted(&mut self, messages: NotAccepted, _: &mut Meter) {

@@ -36,7 +36,7 @@ pub use panics::{Panic, contain, current_panic};
 pub use protocol::{ActiveConnection, ProtocolMetrics};
 pub(crate) use queue::STDERR;
 pub(crate) use quotas::{QuotaEvent, Restraint};
-pub(crate) use refusals::{DroppedMessages, RefusalEvent, RefusalRemarks};
+pub(crate) use refusals::{ClosedBy, DroppedMessages, RefusalEvent, RefusalRemarks};
 pub use refusals::{Flush, RefusalLog};
 pub use registry::UPSTREAM_REASONS;
 pub(crate) use registry::{MetricRegistry, OTHER, UNKNOWN};

@@ -80,12 +80,35 @@ pub(crate) enum RefusalEvent {
     Dropped(DroppedMessages),
 }
 
-/// Messages that have arrived on a channel or link that sizegate had closed.
+/// Messages that have arrived on a channel or link that was closed.
 #[derive(Debug)]
 pub(crate) struct DroppedMessages {
+    pub(crate) closed_by: ClosedBy,
     pub(crate) direction: Direction,
     pub(crate) address: Option<String>,
     pub(crate) messages: u64,
+}
+
+/// Who has closed the channel or link of a dropped message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ClosedBy {
+    Sizegate,
+    Sender,
+}
+
+impl ClosedBy {
+    fn hint(self) -> &'static str {
+        match self {
+            Self::Sizegate => {
+                "sizegate has closed this channel or link after a refusal; \
+                 if this repeats, the client has not noticed that, so restart it"
+            }
+            Self::Sender => {
+                "the client has closed this link or session itself, and no broker accepts a later message; \
+                 let it wait for the outcomes of its messages before it closes"
+            }
+        }
+    }
 }
 
 /// What a gate knows about a refusal, beyond its [`Refusal`].
@@ -279,8 +302,8 @@ impl RefusalLine {
         let remarks = match &self.event {
             RefusalEvent::Refused(_, remarks) => remarks,
             RefusalEvent::NotAccepted(_) => &RefusalRemarks::default(),
-            RefusalEvent::Dropped(_) => &RefusalRemarks {
-                hint: Some(DROPPED_HINT.to_owned()),
+            RefusalEvent::Dropped(dropped) => &RefusalRemarks {
+                hint: Some(dropped.closed_by.hint().to_owned()),
                 ..RefusalRemarks::default()
             },
         };
@@ -317,8 +340,6 @@ impl RefusalLine {
     }
 }
 
-const DROPPED_HINT: &str = "sizegate has closed this channel or link after a refusal; \
-    if this repeats, the client has not noticed that, so restart it";
 const FIRST_PAUSE_OF_DROPS: Duration = Duration::from_secs(1);
 /// The time over which the refusals for one client and address are counted.
 pub(super) const INTERVAL: Duration = Duration::from_secs(60);

@@ -143,6 +143,16 @@ pub fn attach_receiver(link: Link) -> Vec<u8> {
     attach(link, true)
 }
 
+/// detach that closes the link.
+pub fn detach(link: Link) -> Vec<u8> {
+    performative(DETACH, &[uint(link.handle), boolean(true)])
+}
+
+/// end without an error.
+pub fn end() -> Vec<u8> {
+    performative(END, &[])
+}
+
 /// flow with credit for the first deliveries of a link.
 pub fn flow(link: Link, credit: u32) -> Vec<u8> {
     let session = [uint(0), uint(WINDOW), uint(0), uint(WINDOW)];
@@ -271,6 +281,10 @@ pub const FLOW: u8 = 0x13;
 pub const TRANSFER: u8 = 0x14;
 /// See [`OPEN`].
 pub const DISPOSITION: u8 = 0x15;
+/// See [`OPEN`].
+pub const DETACH: u8 = 0x16;
+/// See [`OPEN`].
+pub const END: u8 = 0x17;
 /// See [`OPEN`].
 pub const CLOSE: u8 = 0x18;
 /// Descriptor of a SASL frame (§5.3.3).

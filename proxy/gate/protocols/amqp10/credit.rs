@@ -96,6 +96,19 @@ impl LinkCredit {
         self.initial = initial_delivery_count;
     }
 
+    /// Forgets the sender's deliveries and flows, because they belong to another link.
+    pub(super) fn forget_sender(&mut self) {
+        self.begun = 0;
+        self.refused = 0;
+        self.drain_end = DrainEnd::BySender;
+    }
+
+    /// Forgets the receiver's flows, because they belong to another link.
+    pub(super) fn forget_receiver(&mut self) {
+        self.grant = None;
+        self.withheld = 0;
+    }
+
     /// Counts deliveries by their first frame.
     pub(super) fn begin(&mut self, deliveries: u32) {
         self.begun = self.begun.wrapping_add(deliveries);
@@ -166,9 +179,14 @@ impl LinkCredit {
         Some(changes.into_iter().flatten().collect())
     }
 
+    /// Whether the sender has returned its credit, and the receiver has not been told that its drain has ended.
+    pub(super) fn is_drain_end_owed(&self) -> bool {
+        matches!(self.drain_end, DrainEnd::Owed { .. })
+    }
+
     /// The receiver's delivery-count for the end of its drain, if sizegate has to send that now.
     pub(super) fn take_drain_end(&mut self) -> Option<u32> {
-        if !matches!(self.drain_end, DrainEnd::Owed { .. }) || !self.is_used_up() {
+        if !self.is_drain_end_owed() || !self.is_used_up() {
             return None;
         }
         self.drain_end = DrainEnd::Sent;

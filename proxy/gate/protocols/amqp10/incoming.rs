@@ -7,6 +7,7 @@ use parsers::amqp10::{
 
 use super::Halt;
 use crate::contract::Side;
+use crate::guard::Guard;
 
 /// A received transfer, with its frame.
 #[derive(Clone, Copy)]
@@ -43,6 +44,11 @@ impl<'a> IncomingTransfer<'a> {
             Ok(Parsed::NeedMore(len)) if len <= max_len => Err(Halt::NeedMore(payload_at + len)),
             Ok(Parsed::NeedMore(_)) | Err(_) => Ok(None),
         }
+    }
+
+    /// Whether it must not be forwarded without a link, because a broker might read it as a message that was not counted.
+    pub(super) fn needs_link(&self, guard: &Guard) -> bool {
+        self.from == Side::Client && !guard.only_observes()
     }
 
     /// Whether this is the last frame of the delivery. Brokers that ignore `aborted` wait for more

@@ -13,6 +13,7 @@
 //! | read | `incoming` | holds one transfer with its frame |
 //! | | `head` | finds the size in the first sections of a message |
 //! | | `store`, `room` | keep the sessions and the links, and bound their memory |
+//! | | `late` | counts the transfers that follow the client's own close |
 //! | refuse | `answer` | chooses the outcome |
 //! | | `refuse` | writes sizegate's own frames |
 //! | | `reports` | reports the message once its size is known |
@@ -33,6 +34,7 @@ mod delivery;
 mod dynamic_nodes;
 mod head;
 mod incoming;
+mod late;
 mod link;
 mod pending_close;
 mod presettled;

@@ -133,6 +133,14 @@ impl Cause {
         }
     }
 
+    /// A message that follows the client's own detach or end.
+    pub(super) fn too_late() -> Self {
+        Self {
+            condition: "amqp:illegal-state",
+            text: "The message was sent after its link or session was closed".into(),
+        }
+    }
+
     /// This reason for a transaction that is rolled back (AMQP 1.0 §4.5.8).
     pub(super) fn rollback(&self) -> Self {
         Self {

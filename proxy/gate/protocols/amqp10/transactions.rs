@@ -11,6 +11,7 @@ use parsers::amqp10::{Edit, TransactionRequest, declared_id, transaction_request
 use super::Halt;
 use super::incoming::IncomingTransfer;
 use super::refuse::Cause;
+use crate::contract::Ceiling;
 
 /// The client's transactions that have lost a message.
 #[derive(Debug, Default)]
@@ -31,6 +32,8 @@ pub(super) enum CoordinatorRequest {
 }
 
 impl FailedTransactions {
+    pub(super) const CEILING: Ceiling = Ceiling::new("failed transactions", MAX_FAILED);
+
     /// Records that a message of a transaction is dropped.
     pub(super) fn add(&mut self, txn_id: &[u8], cause: &Cause) {
         self.causes

@@ -8,7 +8,7 @@ use tracing::Level;
 use super::lines::{fields, not_accepted, refusal, written};
 use crate::services::names::ConnectionFields;
 use crate::services::telemetry::refusals::{INTERVAL, MOST_ADDRESSES, MOST_ENTRIES};
-use crate::services::telemetry::{DroppedMessages, Flush, LogFormat, RefusalLog};
+use crate::services::telemetry::{ClosedBy, DroppedMessages, Flush, LogFormat, RefusalLog};
 
 /// The log lines of `events`.
 fn lines(events: impl FnOnce()) -> Vec<String> {
@@ -195,6 +195,7 @@ fn the_pause_between_lines_about_dropped_messages_doubles_up_to_a_minute() {
     let has_line = |second: &u64| {
         let now = start + Duration::from_secs(*second);
         let one = DroppedMessages {
+            closed_by: ClosedBy::Sizegate,
             direction: Direction::ToBroker,
             address: None,
             messages: 1,

@@ -2,12 +2,14 @@
 
 use parsers::amqp10::{Channel, FrameHeader};
 
+use super::super::incoming::{IncomingTransfer, txn_id};
+use super::super::late::LateTransfer;
 use super::super::pending_close::PendingClose;
-use super::super::refuse::OwnFrame;
+use super::super::refuse::{Cause, OwnFrame};
 use super::super::store::{LinkId, LinkKey, SessionKey};
 use super::super::{Halt, unexpected};
 use super::{Layer, Peer, Shared};
-use crate::contract::{Ceiling, PerSide, Side};
+use crate::contract::{Ceiling, PerSide, Recorder, Side};
 use crate::guard::Guard;
 use crate::walk::Unfinished;
 
@@ -98,9 +100,21 @@ impl Shared {
             .waits_for(if may_come { outcomes } else { 0 })
     }
 
-    /// A frame with an unknown link or descriptor. It is malformed if it comes from the client, because the
+    /// Records a transfer that is dropped because the client has closed its link or session.
+    pub(in super::super) fn drop_late(
+        &mut self,
+        incoming: &IncomingTransfer<'_>,
+        recorder: &mut Recorder<'_>,
+    ) -> LateTransfer {
+        if let Some(txn_id) = txn_id(incoming.transfer) {
+            self.transactions.add(txn_id, &Cause::too_late());
+        }
+        self.closed_senders.record(incoming, recorder)
+    }
+
+    /// A frame with an unknown descriptor. It is malformed if it comes from the client, because the
     /// broker could read it as part of a message that was not counted.
-    pub(in super::super) fn unknown(
+    pub(super) fn unknown(
         &self,
         from: Side,
         header: &FrameHeader,

@@ -1,18 +1,17 @@
 //! Reads the next frame of a side.
 
 use parsers::amqp10::{
-    Channel, Descriptor, Fault, FrameHeader, FrameType, Malformed, Performative, Role, Transfer,
+    Descriptor, Fault, FrameHeader, FrameType, Malformed, Performative, Role, Transfer,
     common_transfer, frame_header, performative, whole_delivery,
 };
 use parsers::internal::other_addresses;
 
-use super::super::Presettled;
 use super::super::incoming::IncomingTransfer;
 use super::super::session::Session;
-use super::super::store::{MAX_SESSIONS, SessionKey};
+use super::super::transactions::FailedTransactions;
 use super::super::{Halt, unexpected};
 use super::{Connection, Layer, broker_limit};
-use crate::contract::{Ceiling, Meter, Notice, Recorder, Side};
+use crate::contract::{Meter, Notice, Recorder, Side};
 use crate::policy::OnOversize;
 use crate::walk::{FrameHandler, arrived};
 
@@ -131,6 +130,9 @@ impl Connection {
         self.guard.control(from, len, ceiling, recorder)?;
         if from == Side::Broker {
             self.note_other_addresses(&body);
+            if body.descriptor == Descriptor::Attach {
+                self.correct_answer(header.channel, recorder);
+            }
             if matches!(body.descriptor, Descriptor::Detach | Descriptor::End) {
                 self.shared.lost_after_detach = 0;
             }
@@ -254,7 +256,7 @@ impl Connection {
             input,
         };
         let Some(at) = self.session_of(from, header.channel) else {
-            return self.shared.unknown(from, header, &self.guard);
+            return self.transfer_without_session(incoming, recorder);
         };
 
         // A dropped delivery would leave a gap in the delivery-ids, so it waits for the close instead. But the
@@ -276,6 +278,23 @@ impl Connection {
         self.with_session(at, |session, cx| session.transfer(incoming, cx, recorder))
     }
 
+    /// Drops a transfer that the client has sent after the end of its session.
+    #[cold]
+    fn transfer_without_session(
+        &mut self,
+        incoming: &IncomingTransfer<'_>,
+        recorder: &mut Recorder<'_>,
+    ) -> Result<usize, Halt> {
+        if !incoming.needs_link(&self.guard) {
+            return Ok(incoming.len());
+        }
+        if self.shared.transactions.overflows() {
+            return Err(self.too_many(FailedTransactions::CEILING));
+        }
+        self.shared.drop_late(incoming, recorder);
+        Err(Halt::drop(incoming.len()))
+    }
+
     #[inline]
     pub(super) fn record_delivery_kind(&mut self, from: Side, transfer: &Transfer<'_>) {
         match (from, transfer.settled) {
@@ -285,67 +304,5 @@ impl Connection {
             (Side::Broker, _) if transfer.delivery_id.is_none() => {}
             (Side::Broker, _) => self.guard.deliveries.add_jobs(),
         }
-    }
-
-    fn begin(
-        &mut self,
-        from: Side,
-        body: &Performative<'_>,
-        recorder: &mut Recorder<'_>,
-    ) -> Result<(), Halt> {
-        let begin = body.begin()?;
-        if self.sessions.is_empty()
-            && self.guard.settings().amqp10.presettled == Presettled::Unsettled
-        {
-            // Up to here nothing was changed, so an unreadable handshake could be forwarded unread.
-            self.shared.unsettles |= self.guard.begin_rewriting();
-        }
-
-        let channel = body.header.channel;
-        if let Some(at) = self.session_of(from, channel) {
-            if !self.sessions[at].is_ended(from.other()) {
-                return Err(unexpected(&body.header));
-            }
-            // The other side has ended that session. RabbitMQ 3 does not answer this end.
-            self.end_session(from, channel, recorder);
-        }
-
-        let theirs = |channel| self.session_of(from.other(), channel);
-        let at = match begin.remote_channel.map(theirs) {
-            Some(at) => at.ok_or_else(|| unexpected(&body.header))?,
-            None => self
-                .add_session()
-                .map_err(|ceiling| self.too_many(ceiling))?,
-        };
-        if self.sessions[at].has_begun(from) {
-            // Another session is the answer to that one.
-            return Err(unexpected(&body.header));
-        }
-
-        self.sides.of_mut(from).channels.insert(channel, at);
-        self.with_session(at, |session, cx| session.begin(from, channel, &begin, cx));
-        Ok(())
-    }
-
-    fn add_session(&mut self) -> Result<SessionKey, Ceiling> {
-        self.shared.room.add_session()?;
-        let key = self.sessions.insert(Session::default());
-        key.ok_or(Ceiling::new("sessions", MAX_SESSIONS))
-    }
-
-    fn end_session(&mut self, from: Side, channel: Channel, recorder: &mut Recorder<'_>) {
-        if let Some(at) = self.sides.of_mut(from).channels.remove(&channel)
-            && self.with_session(at, |session, _| session.end(from, recorder))
-        {
-            let session = self.sessions.remove(at);
-            self.shared.room.remove_session(session.link_capacity());
-            self.shared.unsettled -= session.unsettled();
-        }
-    }
-
-    /// The session on a side's channel.
-    #[inline]
-    pub(super) fn session_of(&self, from: Side, channel: Channel) -> Option<SessionKey> {
-        self.sides.of(from).channels.get(&channel).copied()
     }
 }

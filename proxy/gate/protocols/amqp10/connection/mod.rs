@@ -3,22 +3,26 @@
 //! Each stream is read frame by frame. Most frames are forwarded unchanged, in runs. For any other frame
 //! there is a [`Decision`], which is carried out after the run before it.
 
+mod abandoned;
 mod broker_limit;
 mod context;
 mod ending;
 mod frames;
 mod handshake;
 mod paced;
+mod sessions;
 
 use std::collections::BTreeMap;
 use std::time::Instant;
 
 use parsers::amqp10::{Channel, encode};
 
+use self::abandoned::AbandonedSessions;
 pub(super) use self::context::Context;
 use self::handshake::HandshakeChoices;
 use super::active_links::ActiveLinks;
 use super::dynamic_nodes::DynamicNodes;
+use super::late::ClosedSenders;
 use super::pending_close::PendingClose;
 use super::presettled::PresettledState;
 use super::reports::Reports;
@@ -42,6 +46,8 @@ pub(super) struct Connection {
     /// The state of each side.
     sides: PerSide<Peer>,
     sessions: Store<Session, MAX_SESSIONS>,
+    /// All sessions so far, including those that have ended.
+    sessions_begun: u64,
     shared: Shared,
     /// The choices of the handshake.
     negotiation: HandshakeChoices,
@@ -68,6 +74,7 @@ pub(super) struct Shared {
     pub(super) reports: Reports,
     /// The bytes of settled deliveries that were dropped since the broker last answered a detach.
     pub(super) lost_after_detach: u32,
+    pub(super) closed_senders: ClosedSenders,
     pub(super) room: LinkRoom,
     pub(super) dynamic_nodes: DynamicNodes,
     pub(super) active_links: ActiveLinks,
@@ -82,6 +89,8 @@ struct Peer {
     max_frame_size: Option<u32>,
     /// Its channels, with the session of each.
     channels: BTreeMap<Channel, SessionKey>,
+    /// None until it ends a session that is not answered.
+    abandoned: Option<Box<AbandonedSessions>>,
     /// The decision on its next frames, and the frames to send to it.
     stream: Stream<FollowUp>,
     /// The session whose window its next frame waits for.
@@ -154,6 +163,7 @@ impl Connection {
             guard,
             sides: PerSide::default(),
             sessions: Store::default(),
+            sessions_begun: 0,
             shared: Shared::default(),
             negotiation: HandshakeChoices::default(),
             ending: None,

@@ -13,6 +13,7 @@ use self::limit::{LinkLimit, link_limit, named_address, named_limit};
 use super::credit::LinkCredit;
 use super::delivery::Delivery;
 use super::refuse::Cause;
+use super::session::Request;
 use crate::contract::{BrokerLimit, LimitSign, Limits, PerSide, SIDES, Side};
 use crate::hash::hash_of;
 use crate::text::cut;
@@ -28,10 +29,14 @@ pub(super) struct Link {
     handles: PerSide<Option<Handle>>,
     /// Whether each side has ever attached it.
     attached: PerSide<bool>,
+    /// The attach with which a side has asked for it.
+    request: Option<Request>,
     /// Whether a side has closed it, so that it cannot be resumed.
     is_closed: bool,
     /// The address of its messages, if it is known.
     address: Option<Arc<str>>,
+    /// Whether that address is the one in the broker's attach.
+    is_named_by_broker: bool,
     /// Whether the broker has created its node for this connection, such as a queue for replies.
     is_dynamic: bool,
     /// Whether its latest delivery was sent settled. On a link of mixed mode, only that shows a client without jobs.
@@ -81,8 +86,10 @@ impl Link {
             sender: sender(side, attach.role),
             handles: PerSide::default(),
             attached: PerSide::default(),
+            request: None,
             is_closed: false,
             address: None,
+            is_named_by_broker: false,
             is_dynamic: false,
             is_latest_settled: false,
             stop: Stop::None,
@@ -96,8 +103,19 @@ impl Link {
         }
     }
 
+    /// A link that the client has detached before this answer of the broker.
+    pub(super) fn given_up(answer: &Attach<'_>) -> Self {
+        let mut link = Self::new(Side::Broker, answer);
+        link.attached.client = true;
+        link
+    }
+
     /// Records the attach of a side.
     pub(super) fn attach(&mut self, side: Side, attach: &Attach<'_>, limits: Option<&Limits>) {
+        if *self.attached.of(side) {
+            self.forget_answer();
+        }
+
         *self.handles.of_mut(side) = Some(attach.handle);
         *self.attached.of_mut(side) = true;
         *self.snd_settle_mode.of_mut(side) = Some(attach.snd_settle_mode);
@@ -115,9 +133,21 @@ impl Link {
         self.is_dynamic |= matches!(terminus, Terminus::Node { dynamic: true, .. });
         // The client names the node. Only if the broker creates the node, the broker names it in its
         // answer.
-        if side == Side::Client || self.address.is_none() {
+        if side == Side::Client || self.address.is_none() || self.is_named_by_broker {
+            self.is_named_by_broker = side == Side::Broker;
             self.address = named_address(terminus).map(Into::into);
             self.limit = link_limit(self.sender, terminus, limits);
+        }
+    }
+
+    /// Forgets what the broker has sent after an inherited answer, because that was meant for an earlier link.
+    fn forget_answer(&mut self) {
+        self.is_closed = self.closed_for().is_some();
+        if self.sender == Side::Client {
+            self.credit.forget_receiver();
+        } else {
+            self.credit.forget_sender();
+            self.current = None;
         }
     }
 
@@ -129,12 +159,17 @@ impl Link {
         }
     }
 
-    /// Whether an attach belongs to this link. After a refusal detached a link, one side may attach it
-    /// again before the other has answered the detach. That is another link.
+    /// Whether an attach has its name and its sender.
     pub(super) fn is_answered_by(&self, side: Side, attach: &Attach<'_>) -> bool {
-        self.sender == sender(side, attach.role)
-            && *self.name == *attach.name
-            && !self.attached.of(side)
+        self.sender == sender(side, attach.role) && *self.name == *attach.name
+    }
+
+    pub(super) fn request(&self) -> Option<Request> {
+        self.request
+    }
+
+    pub(super) fn set_request(&mut self, request: Request) {
+        self.request = Some(request);
     }
 
     /// The [`attach_hash`] of the answer that it awaits; none once both sides have attached it.
@@ -294,6 +329,18 @@ impl Link {
         Some(cut(address, LONGEST).into())
     }
 
+    /// The address of all its messages, cut to the length that is kept.
+    pub(super) fn shared_address(&self) -> Option<Arc<str>> {
+        let address = self
+            .address
+            .as_ref()
+            .filter(|_| !self.limit.is_by_message())?;
+        Some(match address.len() <= LONGEST {
+            true => Arc::clone(address),
+            false => cut(address, LONGEST).into(),
+        })
+    }
+
     /// Whether `--presettled unsettled` leaves it unchanged. RabbitMQ 4 refuses a management link that is
     /// not settled.
     pub(super) fn keeps_settlement(&self) -> bool {
@@ -330,7 +377,7 @@ impl Link {
     }
 }
 
-/// A hash of all that [`Link::is_answered_by`] compares.
+/// A hash of the side, and of all that [`Link::is_answered_by`] compares.
 pub(super) fn attach_hash(side: Side, attach: &Attach<'_>) -> u64 {
     hash_of((side, sender(side, attach.role), attach.name))
 }

@@ -189,9 +189,21 @@ impl Link {
         if from != self.sender {
             return Some(self.credit.grant(flow, properties));
         }
-        let current = self.current();
-        let is_refusing = current.is_some_and(|it| it.is_refused() && it.received_id().is_none());
-        self.credit.report(flow, properties.is_some(), is_refusing)
+        self.credit
+            .report(flow, properties.is_some(), self.is_refusing())
+    }
+
+    /// Whether a flow of its sender has returned the credit in the middle of a refused delivery. Artemis sends the rest
+    /// only with new credit, and the receiver, whose drain goes on, grants none.
+    pub(in super::super) fn is_stuck_after(&self, from: Side, flow: &Flow) -> bool {
+        let ends_drain = from == self.sender && flow.drain && flow.link_credit == Some(0);
+        ends_drain && self.is_refusing() && self.credit.is_drain_end_owed()
+    }
+
+    /// Whether the current delivery is refused, and its receiver has seen nothing of it.
+    fn is_refusing(&self) -> bool {
+        self.current()
+            .is_some_and(|it| it.is_refused() && it.received_id().is_none())
     }
 
     /// The link fields of a flow that ends the receiver's drain in the name of the sender, if that is due.

@@ -63,7 +63,9 @@ impl Session {
             let of_link = match self.key(from, handle) {
                 Some(key) if !hides_link && self.links[key].drops_for().is_none() => {
                     let of_link = self.links[key].flow(from, &flow, properties);
-                    if from == Side::Client {
+                    if self.links[key].is_stuck_after(from, &flow) {
+                        self.restore_credit(key, cx);
+                    } else if from == Side::Client {
                         self.send_credit_if_due(key, cx);
                     }
                     of_link

@@ -1,13 +1,14 @@
 //! Attach and detach. Limits are advertised in attach.
 
-use parsers::amqp10::{Attach, Handle, Performative, Role, encode};
+use parsers::amqp10::{Attach, Handle, Performative, Role, Terminus, encode};
 
 use super::super::connection::Context;
 use super::super::link::{Link, attach_hash};
-use super::super::refuse::OwnFrame;
+use super::super::refuse::{Cause, OwnFrame};
 use super::super::rewrite::patched;
 use super::super::store::LinkKey;
 use super::super::{Halt, unexpected};
+use super::unanswered::Answered;
 use super::{RetiredLink, Session};
 use crate::contract::{Recorder, Side};
 
@@ -32,7 +33,14 @@ impl Session {
         let link = &mut self.links[key];
         link.attach(from, &attach, cx.guard.limits());
         if let Some(awaited) = link.awaited_attach() {
-            self.unanswered.add(awaited, key);
+            // rhea attaches a link again when the answer to its closed one arrives, takes the next answer for a request,
+            // and answers that without a target. Directly, its late transfer has ended the session by then.
+            let has_no_target = attach.role == Role::Sender && attach.target == Terminus::Null;
+            if from == Side::Client && has_no_target && self.has_dropped_late {
+                link.close_for(Cause::too_late());
+                return Err(Halt::drop(len));
+            }
+            link.set_request(self.unanswered.add(awaited, key));
         }
         if cx.guard.job_supply.is_watched() {
             cx.shared.dynamic_nodes.learn(link);
@@ -86,17 +94,22 @@ impl Session {
         attach: &Attach<'_>,
         cx: &mut Context<'_>,
     ) -> Result<LinkKey, Halt> {
-        let hash = attach_hash(from, attach);
-        let is_answered = |key: &LinkKey| self.links[*key].is_answered_by(from, attach);
-        let answered = self.unanswered.awaiting(hash).find(is_answered);
-        if let Some(key) = answered {
-            self.unanswered.remove(hash, key);
-            return Ok(key);
-        }
+        let link = match self.unanswered.answer(attach_hash(from, attach)) {
+            // Two names can have the same hash.
+            Some(Answered::Link(key)) if self.links[key].is_answered_by(from, attach) => {
+                // An earlier answer was inherited, and its link is not detached yet.
+                if let Some(inherited) = self.links[key].handle(from) {
+                    self.handles.of_mut(from).remove(&inherited);
+                }
+                return Ok(key);
+            }
+            Some(Answered::GivenUp) => Link::given_up(attach),
+            Some(Answered::Link(_)) | None => Link::new(from, attach),
+        };
 
         let growth = cx.shared.room.add_links(self.links.next_growth());
         growth.map_err(|ceiling| cx.too_many(ceiling))?;
-        let key = self.links.insert(Link::new(from, attach));
+        let key = self.links.insert(link);
         Ok(key.expect("a session has no more links than its connection"))
     }
 
@@ -126,14 +139,24 @@ impl Session {
 
         self.handles.of_mut(from).remove(&detach.handle);
         self.jobs.finish_all_of(key);
+        if from == Side::Client {
+            if link.sender() == from {
+                let closed = &mut cx.shared.closed_senders;
+                closed.add(body.header.channel, detach.handle, link);
+            }
+            if let Some(request) = link.request() {
+                self.unanswered.give_up(request);
+            }
+        }
+
         let unfinished = link.detach(from, &detach).map(|delivery| delivery.id());
         let sender = link.sender();
         let cause = link.closed_for().cloned();
         let address = cause.as_ref().and(link.address()).map(Box::from);
         if link.is_gone() {
             let link = self.links.remove(key);
-            if let Some(awaited) = link.awaited_attach() {
-                self.unanswered.remove(awaited, key);
+            if let Some(request) = link.request() {
+                self.unanswered.remove(request);
             }
             let deliveries = self.deliveries.of_mut(sender);
             deliveries.lose(key, &link, recorder);
@@ -165,5 +188,5 @@ impl Session {
     }
 }
 
-/// The most handles of detached links on which a side's late transfers are tolerated.
+/// The most handles for which a session remembers that sizegate has detached their links.
 const MAX_RETIRED: usize = 4_096;

@@ -4,6 +4,7 @@ mod flow;
 mod links;
 mod oversize;
 mod stopping;
+mod stray;
 mod transfer;
 mod unanswered;
 
@@ -11,6 +12,9 @@ use std::collections::BTreeMap;
 
 use parsers::amqp10::{Begin, Channel, Handle};
 
+#[cfg(test)]
+pub(super) use self::unanswered::MAX_GIVEN_UP;
+pub(super) use self::unanswered::Request;
 use self::unanswered::UnansweredLinks;
 use super::connection::Context;
 use super::link::Link;
@@ -25,6 +29,7 @@ use crate::guard::Jobs;
 /// A session that at least one side has begun and not ended.
 #[derive(Debug, Default)]
 pub(super) struct Session {
+    number: u64,
     /// The channel of each side; none before its begin and after its end.
     channels: PerSide<Option<Channel>>,
     /// The deliveries of each direction, by their sender.
@@ -46,6 +51,10 @@ pub(super) struct Session {
     jobs: Jobs<LinkKey>,
     /// Why sizegate has ended the session on both sides. All further frames are dropped.
     ended_for: Option<Cause>,
+    /// Whether a transfer was dropped that had followed the client's own detach.
+    has_dropped_late: bool,
+    /// The broker's begin, if it has arrived after the client's end and no link can show that it is meant for this session.
+    doubtful_answer: Option<Box<Begin>>,
 }
 
 /// What remains of a link that sizegate has detached.
@@ -69,6 +78,18 @@ struct Deliveries {
 }
 
 impl Session {
+    pub(super) fn new(number: u64) -> Self {
+        Self {
+            number,
+            ..Self::default()
+        }
+    }
+
+    /// A session that began later has a higher number.
+    pub(super) fn number(&self) -> u64 {
+        self.number
+    }
+
     /// Records the begin of a side.
     pub(super) fn begin(
         &mut self,
@@ -77,6 +98,10 @@ impl Session {
         begin: &Begin,
         cx: &mut Context<'_>,
     ) {
+        if side == Side::Broker && self.is_ended(Side::Client) && self.links.capacity() == 0 {
+            self.doubtful_answer = Some(Box::new(*begin));
+        }
+
         *self.channels.of_mut(side) = Some(channel);
         let sends = &mut self.deliveries.of_mut(side).window;
         sends.begin_sending(begin.next_outgoing_id, begin.outgoing_window);
@@ -88,8 +113,22 @@ impl Session {
     }
 
     /// Records the end of a side. Returns whether both sides have ended the session.
-    pub(super) fn end(&mut self, side: Side, recorder: &mut Recorder<'_>) -> bool {
-        *self.channels.of_mut(side) = None;
+    pub(super) fn end(
+        &mut self,
+        side: Side,
+        cx: &mut Context<'_>,
+        recorder: &mut Recorder<'_>,
+    ) -> bool {
+        if let (Side::Client, Some(channel)) = (side, self.channels.of_mut(side).take()) {
+            for (&handle, &key) in &self.handles.client {
+                if self.links[key].sender() == side {
+                    cx.shared
+                        .closed_senders
+                        .add(channel, handle, &self.links[key]);
+                }
+            }
+        }
+
         if !self.is_ended(side.other()) {
             return false;
         }
@@ -97,6 +136,11 @@ impl Session {
             self.deliveries.client.lose(key, link, recorder);
         }
         true
+    }
+
+    /// The broker's begin, if that may be meant for a later session.
+    pub(super) fn take_doubtful_answer(&mut self) -> Option<Box<Begin>> {
+        self.doubtful_answer.take()
     }
 
     /// Applies new limits to its links.

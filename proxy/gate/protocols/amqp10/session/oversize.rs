@@ -6,16 +6,15 @@
 use parsers::amqp10::Transfer;
 
 use super::super::connection::Context;
-use super::super::delivery::{Delivery, HeldJobs};
-use super::super::incoming::{IncomingTransfer, txn_id};
+use super::super::delivery::HeldJobs;
+use super::super::incoming::IncomingTransfer;
 use super::super::pending_close::PendingClose;
-use super::super::presettled::DROPPED;
 use super::super::refuse::{Cause, OwnFrame};
 use super::super::reports::Precision;
 use super::super::store::LinkKey;
 use super::super::{FollowUp, Halt};
 use super::Session;
-use crate::contract::{Ceiling, Escalation, NotAccepted, Recorder, Side};
+use crate::contract::{Escalation, Recorder, Side};
 use crate::policy::Action;
 
 impl Session {
@@ -198,99 +197,4 @@ impl Session {
             }
         }
     }
-
-    /// Reads a transfer that is on no attached link. It is dropped if sizegate has ended the link.
-    #[cold]
-    pub(super) fn stray(
-        &mut self,
-        incoming: &IncomingTransfer<'_>,
-        cx: &mut Context<'_>,
-        recorder: &mut Recorder<'_>,
-    ) -> Result<usize, Halt> {
-        let from = incoming.from;
-        let transfer = incoming.transfer;
-        let link = self.key(from, transfer.handle).map(|key| &self.links[key]);
-        let ended = match link.filter(|link| link.sender() == from) {
-            Some(link) => link
-                .drops_for()
-                .map(|cause| (cause, link.current().map(Delivery::id), link.address())),
-            None => self
-                .retired
-                .of(from)
-                .get(&transfer.handle)
-                .map(|link| (&link.cause, link.unfinished, link.address.as_deref())),
-        };
-        // The attach of this link may have been dropped.
-        let ended = ended.or_else(|| Some((self.ended_for.as_ref()?, None, None)));
-
-        let deliveries = self.deliveries.of_mut(from);
-        let Some((cause, unfinished, address)) = ended else {
-            deliveries.window.pass(1);
-            if let (Some(translator), Some(id)) = (&mut deliveries.translator, transfer.delivery_id)
-            {
-                translator.pass(id);
-                if transfer.settled == Some(true) {
-                    translator.forget(id);
-                }
-            }
-            return cx.shared.unknown(from, incoming.header, cx.guard);
-        };
-
-        // A broker that does not read the detach would empty its queue into this link.
-        let is_later = transfer
-            .delivery_id
-            .is_some_and(|id| Some(id) != unfinished);
-        if from == Side::Broker && is_later && transfer.settled == Some(true) {
-            let lost = &mut cx.shared.lost_after_detach;
-            if *lost as usize > MAX_LOST_AFTER_DETACH {
-                let what = "bytes of deliveries after a detach";
-                return Err(cx.too_many(Ceiling::new(what, MAX_LOST_AFTER_DETACH)));
-            }
-            *lost += incoming.len().min(MAX_COUNTED_LEN) as u32;
-        }
-
-        deliveries.window.receive();
-        // A delivery that was sent before the detach arrived has used up a delivery-id.
-        if let Some(id) = transfer.delivery_id.filter(|&id| Some(id) != unfinished) {
-            // Further frames of a delivery may repeat its id.
-            if deliveries.begin(id) {
-                record_dropped(incoming, address, recorder);
-            }
-            deliveries.number_from(id).refuse(id);
-        }
-
-        if let (Side::Client, Some(txn_id)) = (from, txn_id(transfer)) {
-            cx.shared.transactions.add(txn_id, cause);
-        }
-
-        self.keep_window_open(from, cx);
-        Err(Halt::drop(incoming.len()))
-    }
 }
-
-/// Counts and logs a delivery on a detached link.
-fn record_dropped(
-    incoming: &IncomingTransfer<'_>,
-    address: Option<&str>,
-    recorder: &mut Recorder<'_>,
-) {
-    recorder.own[DROPPED] += 1;
-    let is_settled = incoming.transfer.settled == Some(true);
-    match incoming.from {
-        // The client misses no outcome, and does not send it again. All such losses share one kind of line.
-        Side::Client if is_settled => recorder.not_accepted(NotAccepted {
-            outcome: "dropped",
-            messages: 1,
-            address: address.map(str::to_owned),
-        }),
-        // The broker keeps this message.
-        Side::Broker if !is_settled => {}
-        from => recorder.dropped_after_detach(from.direction(), address),
-    }
-}
-
-/// Linux's largest send buffer by default. A broker may have written this much before the detach reached it.
-const MAX_LOST_AFTER_DETACH: usize = 4 << 20;
-/// A broker that reads may still use up its credit, which is up to 1,000 by default. So many deliveries must stay
-/// below that ceiling, however large they are.
-const MAX_COUNTED_LEN: usize = 4 << 10;

@@ -11,11 +11,11 @@ use super::super::incoming::IncomingTransfer;
 use super::super::presettled::{How, change};
 use super::super::rewrite::{Wanted, front};
 use super::super::store::LinkKey;
-use super::super::transactions::{CoordinatorRequest, MAX_FAILED};
+use super::super::transactions::{CoordinatorRequest, FailedTransactions, MAX_FAILED};
 use super::super::translate::Translator;
 use super::super::{FollowUp, Halt, unexpected};
 use super::Session;
-use crate::contract::{Ceiling, Meter, Recorder, Side};
+use crate::contract::{Meter, Recorder, Side};
 use crate::guard::observe_control;
 use crate::policy::OnOversize;
 
@@ -84,7 +84,7 @@ impl Session {
         let from = incoming.from;
         // Forgetting a failed transaction would let it commit, so the connection ends before this frame can add one.
         if cx.shared.transactions.overflows() || self.rollbacks.len() > MAX_FAILED {
-            return Err(cx.too_many(Ceiling::new("failed transactions", MAX_FAILED)));
+            return Err(cx.too_many(FailedTransactions::CEILING));
         }
         let Some(key) = self.link_of(incoming) else {
             return self.stray(incoming, cx, recorder);

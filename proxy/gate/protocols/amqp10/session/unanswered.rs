@@ -1,32 +1,109 @@
-//! The links of a session that only one side has attached.
+//! The attaches of a session that the other side has not answered.
 //!
-//! The other side answers with the link's name. A search through all links would make the time for opening them grow
-//! with the square of their number.
+//! An answer has only the link's name, and Proton gives all links to one address the same name. So an answer belongs
+//! to the oldest such attach, even if the client has given that link up and detached it.
+//!
+//! But Artemis does not answer an attach if it reads the detach at the same time, and nothing shows that it has done
+//! so. A retry therefore inherits the answers to the attaches that were given up, and keeps the last one that arrives:
+//!
+//! ```text
+//! client     attach 0, detach 0, attach 1
+//! RabbitMQ   attach 0, detach 0, attach 1    link 1 is answered twice
+//! Artemis    attach 0                        link 1 is answered once
+//! ```
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-use super::super::store::{Key, LinkKey};
+use super::super::store::LinkKey;
 
-/// The links by a hash of the attach that each awaits.
 #[derive(Debug, Default)]
-pub(super) struct UnansweredLinks(BTreeSet<(u64, LinkKey)>);
+pub(super) struct UnansweredLinks {
+    /// The attaches of links that still exist. A search through all links would make the time for opening them grow with
+    /// the square of their number.
+    links: BTreeMap<Request, LinkKey>,
+    /// The attaches that were given up, each with the link that inherits its answer. At most [`MAX_GIVEN_UP`].
+    given_up: Vec<(Request, Option<LinkKey>)>,
+    next_number: u64,
+}
+
+/// An attach that awaits its answer. Those with the same answer are ordered by age.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in super::super) struct Request {
+    /// A hash of the answer.
+    answer: u64,
+    number: u64,
+}
+
+/// What an attach answers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Answered {
+    Link(LinkKey),
+    /// An attach that was given up, and not tried again.
+    GivenUp,
+}
 
 impl UnansweredLinks {
-    pub(super) fn add(&mut self, awaited: u64, link: LinkKey) {
-        self.0.insert((awaited, link));
-    }
-
-    /// The links that may await an attach with this hash.
-    pub(super) fn awaiting(&self, attach: u64) -> impl Iterator<Item = LinkKey> {
-        let links = self.0.range((attach, Key(0))..=(attach, Key(usize::MAX)));
-        links.map(|(_, link)| *link)
-    }
-
-    pub(super) fn remove(&mut self, awaited: u64, link: LinkKey) {
-        self.0.remove(&(awaited, link));
-        // An empty set would keep its last node for as long as the session lasts.
-        if self.0.is_empty() {
-            self.0 = BTreeSet::new();
+    /// Adds the attach of a new link, which awaits an answer with this hash.
+    pub(super) fn add(&mut self, answer: u64, link: LinkKey) -> Request {
+        for (earlier, heir) in &mut self.given_up {
+            if earlier.answer == answer {
+                heir.get_or_insert(link);
+            }
         }
+
+        let number = self.next_number;
+        self.next_number += 1;
+        let request = Request { answer, number };
+        self.links.insert(request, link);
+        request
+    }
+
+    /// Removes the oldest attach that awaits an answer with this hash.
+    pub(super) fn answer(&mut self, answer: u64) -> Option<Answered> {
+        let [first, last] = [0, u64::MAX].map(|number| Request { answer, number });
+        let oldest = self.links.range(first..=last).next();
+        let oldest = oldest.map(|(request, link)| (*request, *link));
+
+        let before = oldest.map_or(last, |(request, _)| request);
+        let older = (self.given_up.iter().enumerate())
+            .filter(|(_, (request, _))| (first..before).contains(request))
+            .min_by_key(|(_, (request, _))| *request);
+        if let Some((at, _)) = older {
+            let (_, heir) = self.given_up.remove(at);
+            return Some(heir.map_or(Answered::GivenUp, Answered::Link));
+        }
+
+        let (request, link) = oldest?;
+        self.remove(request);
+        Some(Answered::Link(link))
+    }
+
+    /// Records that the client has detached the link of a request. The answers that it awaits may still arrive.
+    pub(super) fn give_up(&mut self, request: Request) {
+        // The inherited answers come before its own.
+        let Some(link) = self.remove(request) else {
+            return;
+        };
+        for (_, heir) in &mut self.given_up {
+            heir.take_if(|heir| *heir == link);
+        }
+
+        if self.given_up.len() == MAX_GIVEN_UP {
+            self.given_up.remove(0);
+        }
+        self.given_up.push((request, None));
+    }
+
+    /// Forgets a request, and returns its link unless it was answered.
+    pub(super) fn remove(&mut self, request: Request) -> Option<LinkKey> {
+        let link = self.links.remove(&request);
+        // An empty map would keep its last node for as long as the session lasts.
+        if self.links.is_empty() {
+            self.links = BTreeMap::new();
+        }
+        link
     }
 }
+
+/// Artemis may never answer, so the oldest is forgotten. They are few enough to be searched for each attach.
+pub(in super::super) const MAX_GIVEN_UP: usize = 256;

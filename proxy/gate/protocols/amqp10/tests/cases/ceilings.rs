@@ -56,7 +56,7 @@ fn too_many_separate_unsettled_deliveries_close_the_connection() {
 }
 
 #[test]
-fn late_transfers_are_tolerated_on_4096_detached_links() {
+fn a_session_remembers_4096_links_that_sizegate_has_detached() {
     let mut raw = Raw::start(Start {
         broker_window: 100_000,
         ..OnOversize::Detach.into()
@@ -69,12 +69,13 @@ fn late_transfers_are_tolerated_on_4096_detached_links() {
         raw.is_kept(Client, &detach(CLIENT, handle));
         raw.is_kept(Broker, &detach(BROKER, at_broker(handle)));
     }
-    raw.is_kept(Client, &transfer(on(Handle(101), first(4_097)), 1));
-    raw.becomes(
-        Client,
-        &transfer(on(Handle(100), first(4_098)), 1),
-        &close(),
-    );
+    // The broker is not sent a flow for a link that it no longer has.
+    let asks = |handle| flow(CLIENT, credit(Handle(handle), 1, 0, window(0, 100, 4_097)));
+    for (handle, forwarded) in [(101, None), (100, Some(Handle(100)))] {
+        raw.sends(Client, &asks(handle));
+        let received = raw.received(Broker);
+        assert_eq!(frame(&received).flow().map(|it| it.handle), Ok(forwarded));
+    }
 }
 
 #[test]

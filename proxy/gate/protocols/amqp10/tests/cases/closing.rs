@@ -274,12 +274,9 @@ fn a_frame_that_is_too_long_closes_the_connection() {
 fn a_frame_that_a_broker_could_read_as_part_of_a_message_closes_the_connection() {
     let mut unknown_descriptor = message(0, 10);
     unknown_descriptor[10] = 0x19;
-    let mut unknown_channel = message(0, 10);
-    unknown_channel[7] = 9;
     for frame in [
         unknown_descriptor,
-        unknown_channel,
-        transfer(on(Handle(9), first(0)), 10),
+        attach(CLIENT, &link("again", OUT, Role::Sender)),
         // A second begin for the broker's session.
         begin(Channel(4), Some(BROKER), 100),
     ] {

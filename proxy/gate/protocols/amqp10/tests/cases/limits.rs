@@ -22,7 +22,7 @@ fn with_room_for_management(spec: &PolicySpec) -> Harness {
 /// A gate with a limit of 100 bytes in each direction, and these rules for messages to the broker.
 ///
 /// The client has named the server `sni.example`, and its certificate is for `CN=alice,O=Acme`.
-fn under(rules: &[&str]) -> Harness {
+pub(super) fn under(rules: &[&str]) -> Harness {
     let limit = |rule: &str| Limit::new(ByteSize(100), rule);
     let mut spec = PolicySpec::new(limit("--max-message-size"), limit("--max-receive-size"));
     let rules = rules.iter().map(|rule| limit_spec("--limit", rule));

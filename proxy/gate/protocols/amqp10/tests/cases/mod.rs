@@ -6,6 +6,8 @@ mod ceilings;
 mod closing;
 mod credit;
 mod detaching;
+mod impatient;
+mod late;
 mod limits;
 mod losses;
 mod presettled;

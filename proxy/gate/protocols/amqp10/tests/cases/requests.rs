@@ -163,3 +163,22 @@ fn a_flow_without_its_link_has_no_properties() {
     assert_eq!(frame(&received).flow(), Ok(window(0, 200, 0)));
     assert_eq!(flow_properties(&frame(&received)), None);
 }
+
+/// Artemis sends the rest of that delivery only with new credit.
+#[test]
+fn a_drain_that_ends_within_a_refused_delivery_is_renewed_at_once() {
+    let mut raw = Raw::start(Start::USUAL);
+    raw.passes(Side::Client, &flow(CLIENT, draining(asks(0, 1))));
+    let message = data(300);
+    let (front, back) = message.split_at(200);
+    raw.is_kept(Side::Broker, &brings(more(first(0)), front));
+    assert_eq!(link_flows(&mut raw, Side::Broker), []);
+
+    raw.sends(Side::Broker, &ends(1, 1));
+    assert_eq!(link_flows(&mut raw, Side::Client), []);
+    assert_eq!(link_flows(&mut raw, Side::Broker), [draining(asks(1, 1))]);
+
+    raw.is_kept(Side::Broker, &brings(next(), back));
+    raw.sends(Side::Broker, &ends(2, 2));
+    assert_eq!(link_flows(&mut raw, Side::Client), [end_at(1, 0)]);
+}

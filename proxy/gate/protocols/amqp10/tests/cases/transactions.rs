@@ -87,6 +87,26 @@ fn a_commit_after_a_refusal_rolls_back_and_fails_with_the_reason() {
 }
 
 #[test]
+fn a_commit_rolls_back_if_one_of_its_messages_has_followed_the_detach() {
+    let mut raw = with_coordinator(OnOversize::Reject);
+    raw.passes(Side::Client, &detach(CLIENT, OUT));
+    raw.is_kept(Side::Client, &within(b"t", first(0), 10));
+    let [commit, rollback] =
+        [(1, COMMIT), (0, ROLLBACK)].map(|(id, fail)| discharge(first(id), b't', fail));
+    raw.becomes(Side::Client, &commit, &rollback);
+}
+
+#[test]
+fn failed_transactions_without_a_session_have_the_same_ceiling() {
+    let mut raw = with_coordinator(OnOversize::Reject);
+    raw.passes(Side::Client, &end(CLIENT));
+    for id in 0..=MAX_FAILED as u32 {
+        raw.is_kept(Side::Client, &within(&id.to_be_bytes(), first(id), 10));
+    }
+    raw.becomes(Side::Client, &message(2_000, 10), &close());
+}
+
+#[test]
 fn rollbacks_and_other_transactions_are_not_changed() {
     let mut raw = failed(OnOversize::Reject, first(1));
     for (id, txn_id, fail) in [(2, b'u', COMMIT), (3, b't', ROLLBACK), (4, b't', COMMIT)] {

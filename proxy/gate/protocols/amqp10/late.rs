@@ -1,0 +1,121 @@
+//! The client's transfers on a link or session that it has closed itself.
+//!
+//! rhea sends its queued messages when credit arrives, even after its close. No broker accepts such a message, and most
+//! end the session or the connection. sizegate cannot count it against a limit, so it drops the transfer, and the other
+//! links go on.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parsers::amqp10::{Channel, Handle};
+
+use super::incoming::IncomingTransfer;
+use super::link::Link;
+use super::presettled::DROPPED;
+use crate::contract::{NotAccepted, Recorder};
+
+/// The senders that the client has closed, by its own channel and handle. At most [`MAX_CLOSED_SENDERS`].
+#[derive(Debug, Default)]
+pub(super) struct ClosedSenders(BTreeMap<(Channel, Handle), ClosedSender>);
+
+#[derive(Debug, Default)]
+struct ClosedSender {
+    address: Option<Arc<str>>,
+    /// Its delivery whose last frame has not arrived.
+    unfinished: Option<LateDelivery>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct LateDelivery {
+    id: u32,
+    is_settled: bool,
+    /// Whether it is counted as dropped. One that began before the close is not, until a further frame arrives.
+    is_counted: bool,
+}
+
+/// What a session has to do for a dropped transfer.
+#[derive(Debug, Default)]
+pub(super) struct LateTransfer {
+    /// The id of the delivery that it begins.
+    pub(super) begins: Option<u32>,
+    /// The id of the delivery that it completes, if the client awaits an outcome.
+    pub(super) awaits_outcome: Option<u32>,
+}
+
+impl ClosedSenders {
+    /// Remembers a sender that the client closes.
+    pub(super) fn add(&mut self, channel: Channel, handle: Handle, link: &Link) {
+        let unfinished = link.current().map(|delivery| LateDelivery {
+            id: delivery.id(),
+            is_settled: delivery.is_settled(),
+            is_counted: delivery.is_refused(),
+        });
+        *self.entry(channel, handle) = ClosedSender {
+            address: link.shared_address(),
+            unfinished,
+        };
+    }
+
+    /// Records a transfer that is dropped. Each delivery is counted and logged once.
+    pub(super) fn record(
+        &mut self,
+        incoming: &IncomingTransfer<'_>,
+        recorder: &mut Recorder<'_>,
+    ) -> LateTransfer {
+        let transfer = incoming.transfer;
+        let sender = self.entry(incoming.header.channel, transfer.handle);
+        // Further frames of a delivery may repeat its id (AMQP 1.0 §2.7.5).
+        let earlier = sender.unfinished.take();
+        let earlier = earlier.filter(|it| transfer.delivery_id.is_none_or(|id| id == it.id));
+        let begins = transfer.delivery_id.filter(|_| earlier.is_none());
+        let new = begins.map(|id| LateDelivery {
+            id,
+            is_settled: false,
+            is_counted: false,
+        });
+        let Some(mut delivery) = earlier.or(new) else {
+            return LateTransfer::default();
+        };
+
+        delivery.is_settled |= transfer.settled == Some(true);
+        if !delivery.is_counted {
+            delivery.is_counted = true;
+            count(delivery, sender.address.as_deref(), recorder);
+        }
+
+        sender.unfinished = transfer.more.then_some(delivery);
+        let awaits_outcome = !(transfer.more || transfer.aborted || delivery.is_settled);
+        LateTransfer {
+            begins,
+            awaits_outcome: awaits_outcome.then_some(delivery.id),
+        }
+    }
+
+    fn entry(&mut self, channel: Channel, handle: Handle) -> &mut ClosedSender {
+        // The transfers of a forgotten sender are still dropped, but their line has no address.
+        if self.0.len() == MAX_CLOSED_SENDERS && !self.0.contains_key(&(channel, handle)) {
+            self.0.pop_first();
+        }
+        self.0.entry((channel, handle)).or_default()
+    }
+}
+
+fn count(delivery: LateDelivery, address: Option<&str>, recorder: &mut Recorder<'_>) {
+    recorder.own[DROPPED] += 1;
+    match delivery.is_settled {
+        true => recorder.not_accepted(dropped_settled(address)),
+        false => recorder.sent_after_close(address),
+    }
+}
+
+/// The report of a dropped message for which the client awaits no outcome. All such losses share one kind of line.
+pub(super) fn dropped_settled(address: Option<&str>) -> NotAccepted {
+    NotAccepted {
+        outcome: "dropped",
+        messages: 1,
+        address: address.map(str::to_owned),
+    }
+}
+
+/// Most libraries use the lowest free channel and handle, so few connections come near this.
+pub(super) const MAX_CLOSED_SENDERS: usize = 1_024;
