@@ -73,7 +73,8 @@ impl Client {
         self.version == Version::V5
     }
 
-    /// Whether the acknowledgement of a refused PUBLISH can contain an error.
+    /// Whether the acknowledgement of a refused PUBLISH can contain an error. A bridge of mosquitto 2.0 does not return
+    /// its send quota after a PUBREC with an error.
     pub(super) fn takes_error(&self, qos: QoS) -> bool {
         self.is_v5() && !(self.is_bridge && matches!(qos, QoS::ExactlyOnce(_)))
     }

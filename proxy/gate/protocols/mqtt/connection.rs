@@ -10,6 +10,7 @@ use super::codes::{PACKET_TOO_LARGE, QUOTA_EXCEEDED, SUCCESS};
 use super::peer::Peer;
 use super::pings::{PINGRESP, Pings};
 use super::refuse::{Answer, Answers};
+use super::releases::Releases;
 use super::{Halt, Stage, VhostSource};
 use crate::contract::{Ceiling, Ending, PerSide, Phase, Reason, Recorder, Side, SocketFacts, Step};
 use crate::guard::{Grammar, Guard};
@@ -35,6 +36,7 @@ pub(super) struct Connection {
     /// Answers to send to the client; at most [`Answers::CEILING`] and those of the packets that were
     /// already read.
     pub(super) answers: Answers,
+    pub(super) releases: Releases,
     /// Whether a message can be dropped on the way to the client; not after a disconnect.
     pub(super) answers_broker: bool,
     /// Acknowledgements to send to the broker on the client's behalf; none before its first QoS 1 or 2 message.
@@ -85,6 +87,7 @@ impl Connection {
             client: None,
             sides: PerSide::default(),
             answers: Answers::default(),
+            releases: Releases::default(),
             answers_broker: false,
             broker_acks: None,
             pings: Pings::default(),
@@ -125,6 +128,23 @@ impl Connection {
     pub(super) fn broker_acks(&mut self) -> Option<&mut BrokerAcks> {
         self.answers_broker
             .then(|| &mut **self.broker_acks.get_or_insert_default())
+    }
+
+    /// Queues the answer to a packet of the client whose last byte has been dropped.
+    fn owe_client(&mut self, answer: Answer) {
+        if let Some(client) = &self.client {
+            // A client may send its PUBREL without waiting for the PUBREC.
+            if let Some(id) = answer.awaits_release(client) {
+                self.sides.client.refused.insert(id);
+            }
+            if let (Some(id), Stage::Connected { resumed: true }) =
+                (answer.fails_repeat(client), self.stage)
+            {
+                let to_broker = &mut self.sides.broker.walk.to_send;
+                self.releases.write(id, to_broker);
+            }
+        }
+        self.answers.push(answer);
     }
 
     /// Writes the answers for the client, and the last packet if the connection ends.
@@ -292,7 +312,7 @@ impl FrameHandler for Connection {
 
     fn proceed(&mut self, from: Side, owed: Box<Answer>) -> Option<Decision<Box<Answer>>> {
         match from {
-            Side::Client => self.answers.push(*owed),
+            Side::Client => self.owe_client(*owed),
             Side::Broker => self.broker_acks()?.owe(&owed),
         }
         None

@@ -168,9 +168,21 @@ impl Connection {
             self.stage = Stage::Connected { resumed };
             if resumed {
                 self.delivery_refusal.lose_track();
+                self.release_early_repeats();
             }
         }
         result
+    }
+
+    /// Frees the identifiers of the repeats that were refused before the CONNACK.
+    fn release_early_repeats(&mut self) {
+        let Some(client) = &self.client else {
+            return;
+        };
+        let to_broker = &mut self.sides.broker.walk.to_send;
+        for id in self.answers.iter().filter_map(|it| it.fails_repeat(client)) {
+            self.releases.write(id, to_broker);
+        }
     }
 
     /// Applies the Keep Alive. A broker waits half as long again (MQTT 5.0 §3.1.2.10), so a sign of life

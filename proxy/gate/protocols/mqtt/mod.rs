@@ -23,6 +23,7 @@ mod peer;
 mod pings;
 mod publish;
 mod refuse;
+mod releases;
 #[cfg(test)]
 mod tests;
 

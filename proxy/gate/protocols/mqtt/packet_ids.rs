@@ -13,6 +13,12 @@ impl PacketIds {
         }
     }
 
+    /// Whether an identifier was ever added.
+    #[inline]
+    pub(super) fn was_used(&self) -> bool {
+        self.0.is_some()
+    }
+
     /// Removes an identifier. Returns whether it was in the set.
     #[inline]
     pub(super) fn remove(&mut self, id: u16) -> bool {

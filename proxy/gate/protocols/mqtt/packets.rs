@@ -198,6 +198,10 @@ impl Connection {
         recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         use PacketType as P;
+        if self.releases.are_possible() {
+            self.end_release(header, packet)?;
+        }
+
         // All fields are read before the length check reports anything.
         let mut answer = None;
         let mut reason = None;
@@ -239,6 +243,20 @@ impl Connection {
         }
 
         Ok(len)
+    }
+
+    /// Drops the PUBCOMP for a PUBREL that sizegate has sent.
+    #[cold]
+    fn end_release(&mut self, header: &FixedHeader, packet: &[u8]) -> Result<(), Halt> {
+        // After a PUBREC, the identifier is the client's again, even if the broker has left that PUBREL unanswered.
+        if let PacketType::Pubcomp | PacketType::Pubrec = header.packet_type
+            && let Some(id) = packet_id(header, packet)?
+            && self.releases.end(id)
+            && header.packet_type == PacketType::Pubcomp
+        {
+            return Err(Halt::drop(header.packet_len()));
+        }
+        Ok(())
     }
 
     /// Records it if a reason code of the broker refuses a packet for its size.

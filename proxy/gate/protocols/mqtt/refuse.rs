@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-use parsers::mqtt::{Acknowledgement, PacketType, acknowledgement};
+use parsers::mqtt::{Acknowledgement, PacketType, QoS, acknowledgement};
 
 use super::client::Client;
 use super::codes::{PACKET_IDENTIFIER_NOT_FOUND, QUOTA_EXCEEDED, SUCCESS};
@@ -21,8 +21,8 @@ pub(super) enum Answer {
     Puback { id: u16, oversize: Excess },
     /// PUBREC for a refused PUBLISH.
     ///
-    /// In a resumed session, the broker may have received a repeated PUBLISH (DUP) before. Then the
-    /// PUBREC is a success, and the broker answers the PUBREL that follows.
+    /// In a resumed session, the broker may have received a repeated PUBLISH (DUP) before, and needs a PUBREL. After
+    /// a PUBREC with an error, that is left to `releases`. After a success, the client's own PUBREL is forwarded.
     Pubrec {
         id: u16,
         dup: bool,
@@ -32,6 +32,26 @@ pub(super) enum Answer {
     Pubcomp { id: u16 },
     /// Nothing. It keeps the last packet waiting until all earlier packets are answered.
     Close,
+}
+
+impl Answer {
+    /// The packet identifier, if it is certain that sizegate has to answer the client's PUBREL.
+    pub(super) fn awaits_release(&self, client: &Client) -> Option<u16> {
+        match *self {
+            Self::Pubrec { id, dup: false, .. } => Some(id),
+            _ => self.fails_repeat(client),
+        }
+    }
+
+    /// The packet identifier, if this tells the client of an error in a repeated PUBLISH of QoS 2.
+    pub(super) fn fails_repeat(&self, client: &Client) -> Option<u16> {
+        match *self {
+            Self::Pubrec { id, dup: true, .. } if client.takes_error(QoS::ExactlyOnce(id)) => {
+                Some(id)
+            }
+            _ => None,
+        }
+    }
 }
 
 /// The answers that wait to be sent, in order.
@@ -122,6 +142,11 @@ impl Answers {
         }
     }
 
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Answer> {
+        let queue = self.waiting.iter().flat_map(|it| &it.queue);
+        queue.map(|(_, answer)| answer)
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.waiting.as_ref().is_none_or(|it| it.queue.is_empty())
     }
@@ -157,18 +182,15 @@ impl Answers {
                 Answer::Puback { id, oversize } => {
                     (Puback, id, QUOTA_EXCEEDED, Some(oversize.text()))
                 }
-                Answer::Pubrec { id, dup: true, .. } if resumed => {
-                    refused.remove(id);
-                    (Pubrec, id, SUCCESS, None)
-                }
-                // mosquitto 2.0 does not return its send quota after a PUBREC with an error.
-                Answer::Pubrec { id, .. } if client.is_bridge => {
-                    refused.insert(id);
+                Answer::Pubrec { id, dup, .. } if !client.takes_error(QoS::ExactlyOnce(id)) => {
+                    // Only the CONNACK shows whether the broker may hold a repeat, and needs its PUBREL.
+                    if dup && !resumed {
+                        refused.insert(id);
+                    }
                     (Pubrec, id, SUCCESS, None)
                 }
                 Answer::Pubcomp { id } if client.is_bridge => (Pubcomp, id, SUCCESS, None),
                 Answer::Pubrec { id, oversize, .. } => {
-                    refused.insert(id);
                     let text = oversize.text();
                     waiting.await_release(id, oversize);
                     (Pubrec, id, QUOTA_EXCEEDED, Some(text))

@@ -4,6 +4,7 @@ mod advertising;
 mod aliases;
 mod beginnings;
 mod closing;
+mod impatient;
 mod malformed;
 mod names;
 mod pings;

@@ -149,7 +149,11 @@ fn a_pubcomp_repeats_the_latest_reason_for_its_identifier_among_the_last_128() {
 fn the_receiver_answers_the_pubrel_of_a_repeated_message_in_a_resumed_session() {
     // It may have received the message on the connection before.
     for level in LEVELS {
-        for from in [Client, Broker] {
+        // A client of MQTT 5.0 is told of the refusal instead.
+        for from in [Client, Broker]
+            .into_iter()
+            .filter(|it| (*it, level) != (Client, V5))
+        {
             for resumes in [true, false] {
                 let mut gate = connected_with(Terms::DEFAULT, level, &[], resumes);
                 gate.drops(from, publish_with(level, 0b1100, 10, 102));
@@ -160,6 +164,24 @@ fn the_receiver_answers_the_pubrel_of_a_repeated_message_in_a_resumed_session() 
                 gate.converts(from, &pubrel, if resumes { &pubrel[..] } else { b"" });
             }
         }
+    }
+}
+
+#[test]
+fn a_repeated_message_is_refused_like_the_first_and_the_broker_frees_its_identifier() {
+    for resumes in [true, false] {
+        let mut gate = connected_with(Terms::DEFAULT, V5, &[], resumes);
+        let release = if resumes { ack(0x62, 10) } else { Vec::new() };
+        gate.converts(Client, publish_with(V5, 0b1100, 10, 102), release);
+        gate.sends(Client, refusal(0x50, 10, 102));
+        gate.drops(Client, ack(0x62, 10));
+        gate.sends(Client, with_reason(0x70, &[0, 10, 0x92], &reason(102)));
+
+        // The broker need not answer sizegate's PUBREL.
+        gate.forwards(Client, publish_of(V5, 2, 10, 50));
+        gate.forwards(Broker, ack(0x50, 10));
+        gate.forwards(Client, ack(0x62, 10));
+        gate.forwards(Broker, ack(0x70, 10));
     }
 }
 
