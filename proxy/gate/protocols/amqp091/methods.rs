@@ -269,13 +269,14 @@ impl Connection {
             (Side::Client, Method::BasicCancel(it)) if it.no_wait => {
                 consumers.cancel(it.consumer_tag)
             }
+            (Side::Client, Method::BasicCancel(it)) => consumers.await_cancel_ok(it.consumer_tag),
             (Side::Broker, Method::BasicCancelOk(tag)) if consumers.is_stopping(tag) => {
                 consumers.end(tag);
                 return Err(Halt::drop(header.frame_len()));
             }
             // The broker has cancelled it too, but still answers sizegate.
             (Side::Broker, Method::BasicCancel(it)) if consumers.is_stopping(it.consumer_tag) => {}
-            (Side::Broker, Method::BasicCancelOk(tag)) => consumers.end(tag),
+            (Side::Broker, Method::BasicCancelOk(tag)) => consumers.cancel_ok(tag),
             (Side::Broker, Method::BasicCancel(cancel)) => consumers.end(cancel.consumer_tag),
             (Side::Client, Method::BasicGet(get)) => consumers.get(get),
             (Side::Broker, Method::BasicGetEmpty) => consumers.get_answered(),

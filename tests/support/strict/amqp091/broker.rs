@@ -196,6 +196,11 @@ impl StrictBroker {
                 its.consumers.push((name.clone(), consume.no_ack));
                 (!consume.no_wait).then(|| consume_ok(channel, &name))
             }
+            Method::BasicCancel(cancel) => {
+                let name = String::from_utf8_lossy(cancel.consumer_tag);
+                its.consumers.retain(|(its, _)| *its != name);
+                (!cancel.no_wait).then(|| cancel_ok(channel, &name))
+            }
             Method::BasicGet(get) => match self.ready.pop_front() {
                 Some(size) => {
                     self.send(channel, size, get.no_ack, 1, |message, tag| {

@@ -32,7 +32,7 @@ struct ClientChannel {
     is_closing: bool,
     life: u32,
     is_confirmed: bool,
-    /// The answers that are due, in order, by their ids. For basic.get, whether it has no-ack.
+    /// The answers that are due, in order, by their ids. For basic.get and basic.consume, whether it has no-ack.
     due: VecDeque<((u16, u16), bool)>,
     published: u64,
     /// The publishes without a confirm, by tag.
@@ -41,11 +41,35 @@ struct ClientChannel {
     nacked: BTreeMap<u64, u32>,
     /// The deliveries without an acknowledgement.
     unacked: BTreeSet<u64>,
+    /// The consumers that it has named, or whose name has arrived.
+    consumers: BTreeMap<String, Consumer>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Consumer {
+    no_ack: bool,
+    /// Whether its tag has had the other mode of acknowledgement, or will have.
+    has_changed: bool,
+}
+
+/// How a consumer is cancelled and started again under its tag.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reuse {
+    /// The broker answers both methods, and the mode of acknowledgement changes.
+    OtherMode,
+    /// The broker answers only the cancel.
+    ConsumeNoWait,
+    BothNoWait,
+}
+
+impl Reuse {
+    pub const ALL: [Self; 3] = [Self::OtherMode, Self::ConsumeNoWait, Self::BothNoWait];
 }
 
 const OPEN_OK: (u16, u16) = (20, 11);
 const SELECT_OK: (u16, u16) = (85, 11);
 const CONSUME_OK: (u16, u16) = (60, 21);
+const CANCEL_OK: (u16, u16) = (60, 31);
 const GET_OK: (u16, u16) = (60, 71);
 
 impl StrictClient {
@@ -112,11 +136,37 @@ impl StrictClient {
     /// Begins a consumer. Without a name, the broker gives it one.
     pub fn consume(&mut self, channel: u16, name: &str, no_ack: bool) {
         if let Some(its) = self.usable(channel) {
-            its.due
-                .extend(name.is_empty().then_some((CONSUME_OK, false)));
+            match name {
+                "" => its.due.push_back((CONSUME_OK, no_ack)),
+                _ => its.begin(name, no_ack),
+            }
             self.wire
                 .send(channel, consume(channel, name, no_ack, !name.is_empty()));
         }
+    }
+
+    /// Cancels a consumer, and at once begins another with its tag.
+    pub fn reuse_tag(&mut self, channel: u16, pick: usize, reuse: Reuse) {
+        let Some(its) = self.usable(channel) else {
+            return;
+        };
+        let at = pick % its.consumers.len().max(1);
+        let Some((tag, consumer)) = its.consumers.iter_mut().nth(at) else {
+            return;
+        };
+        let is_changed = reuse == Reuse::OtherMode;
+        if consumer.has_changed && !is_changed {
+            return;
+        }
+
+        consumer.has_changed |= is_changed;
+        let no_ack = consumer.no_ack != is_changed;
+        let cancel = cancel(channel, tag, reuse == Reuse::BothNoWait);
+        let consume = consume(channel, tag, no_ack, !is_changed);
+        its.due
+            .extend((reuse != Reuse::BothNoWait).then_some((CANCEL_OK, false)));
+        its.due.extend(is_changed.then_some((CONSUME_OK, no_ack)));
+        self.wire.send(channel, [cancel, consume].concat());
     }
 
     pub fn get(&mut self, channel: u16, no_ack: bool) {
@@ -201,8 +251,7 @@ impl StrictClient {
                 self.outcomes.entry(number).or_default().push(outcome);
             }
             Method::BasicDeliver(deliver) => {
-                // The names of consumers with no-ack contain an `n`.
-                let no_ack = deliver.consumer_tag.contains(&b'n');
+                let no_ack = its.consumers[&text(deliver.consumer_tag)].no_ack;
                 its.delivered(deliver.delivery_tag, no_ack);
                 self.got(deliver.routing_key, item);
             }
@@ -211,6 +260,11 @@ impl StrictClient {
                 assert_eq!(due.0, GET_OK);
                 its.delivered(get_ok.delivery_tag, due.1);
                 self.got(get_ok.routing_key, item);
+            }
+            Method::BasicConsumeOk(tag) => {
+                let (id, no_ack) = its.due.pop_front().expect("a basic.consume");
+                assert_eq!(id, CONSUME_OK);
+                its.begin(&text(tag), no_ack);
             }
             Method::BasicGetEmpty => {
                 assert_eq!(its.due.pop_front().map(|(id, _)| id), Some(GET_OK));
@@ -263,6 +317,17 @@ impl ClientChannel {
         assert!(
             !self.due.contains(&(OPEN_OK, false)),
             "a frame before open-ok"
+        );
+    }
+
+    fn begin(&mut self, tag: &str, no_ack: bool) {
+        let has_changed = self.consumers.get(tag).is_some_and(|it| it.has_changed);
+        self.consumers.insert(
+            tag.into(),
+            Consumer {
+                no_ack,
+                has_changed,
+            },
         );
     }
 

@@ -54,6 +54,10 @@ struct Consumer {
     prefetch: Option<Prefetch>,
     supply: Supply,
     stage: ConsumerStage,
+    /// Whether the client has cancelled it, and awaits the cancel-ok.
+    is_cancelling: bool,
+    /// The cancel-oks that are still due for earlier consumers with its tag. It has replaced them with no-wait.
+    earlier_cancels: u8,
 }
 
 /// What a shutdown has to know of a consumer.
@@ -255,6 +259,8 @@ impl Consumers {
             prefetch,
             supply,
             stage: ConsumerStage::Unserved,
+            is_cancelling: false,
+            earlier_cancels: 0,
         };
         match (consume.no_wait, consume.consumer_tag) {
             (false, _) => {
@@ -262,7 +268,18 @@ impl Consumers {
                 self.consumes.push_back(consumer);
             }
             (true, []) => self.any_may_be_no_ack |= no_ack,
-            (true, tag) => self.begin(tag, consumer),
+            (true, tag) => {
+                let due =
+                    |it: &Consumer| it.earlier_cancels.saturating_add(it.is_cancelling.into());
+                let earlier_cancels = self.known.get(tag).map_or(0, due);
+                self.begin(
+                    tag,
+                    Consumer {
+                        earlier_cancels,
+                        ..consumer
+                    },
+                );
+            }
         }
     }
 
@@ -288,7 +305,22 @@ impl Consumers {
         }
     }
 
-    /// Records a basic.cancel-ok, or a basic.cancel from the broker.
+    /// Records a basic.cancel that the broker answers.
+    pub(crate) fn await_cancel_ok(&mut self, tag: ConsumerTag<'_>) {
+        if let Some(consumer) = self.known.get_mut(tag) {
+            consumer.is_cancelling = true;
+        }
+    }
+
+    /// Records a basic.cancel-ok for the client.
+    pub(crate) fn cancel_ok(&mut self, tag: ConsumerTag<'_>) {
+        match self.known.get_mut(tag) {
+            Some(consumer) if consumer.earlier_cancels > 0 => consumer.earlier_cancels -= 1,
+            _ => self.end(tag),
+        }
+    }
+
+    /// Records that the broker delivers nothing more to a consumer.
     pub(crate) fn end(&mut self, tag: ConsumerTag<'_>) {
         if let Some(consumer) = self.known.remove(tag) {
             self.weight -= consumer.weight(tag);

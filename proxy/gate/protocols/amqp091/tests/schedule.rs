@@ -1,4 +1,16 @@
 //! Laws for random schedules of frames between a strict client and a strict broker.
+//!
+//! The client does not wait for its answers: it uses a channel before open-ok, its closes cross the broker's, and it
+//! reuses a consumer tag before cancel-ok. That must neither end the connection, nor change the answer to an oversized
+//! message. These conversations are exceptions, and are not played:
+//!
+//! - Under a receive limit, an ack or nack with the tag 0, or a recover, crosses an oversized delivery. Nothing shows what
+//!   it has covered, so sizegate rejects that delivery too, and RabbitMQ closes the channel.
+//! - The broker closes a channel for a small message, and sizegate closes it for the next one. The client learns only of
+//!   the size.
+//! - A channel is opened again before its close-ok. sizegate can then close the connection.
+//! - Under a receive limit, a consumer tag is reused with no-wait and another mode of acknowledgement. RabbitMQ closes the
+//!   channel at a refusal.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,10 +19,10 @@ use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::{Terms, TestGate, connected};
-use crate::contract::Side;
+use crate::contract::{Reason, Side};
 use crate::policy::{Mode, OnOversize};
 use peers::amqp091::broker::StrictBroker;
-use peers::amqp091::client::StrictClient;
+use peers::amqp091::client::{Reuse, StrictClient};
 use peers::amqp091::{Outcome, PROPERTIES};
 use wire::amqp091::*;
 
@@ -99,7 +111,7 @@ impl Play {
         let pick = usize::from(b);
         let size = self.size(a);
         let Self { client, broker, .. } = self;
-        match kind % 64 {
+        match kind % 68 {
             0..14 => {
                 let from = if is_client {
                     Side::Client
@@ -123,8 +135,7 @@ impl Play {
             51 => client.consume(channel, "", bit),
             52 | 53 => {
                 self.consumers += 1;
-                // The strict client knows consumers with no-ack by the `n`.
-                let name = format!("{}{}", if bit { "n" } else { "" }, 1_000 + self.consumers);
+                let name = self.consumers.to_string();
                 client.consume(channel, &name, bit);
             }
             54 | 55 => client.get(channel, bit),
@@ -136,6 +147,9 @@ impl Play {
             62 => {
                 self.gate.tick();
                 self.deliver();
+            }
+            64..68 => {
+                client.reuse_tag(channel, pick, Reuse::ALL[usize::from(c) % Reuse::ALL.len()])
             }
             _ if is_client => client.wire.output.extend(heartbeat()),
             _ => broker.wire.output.extend(heartbeat()),
@@ -154,6 +168,8 @@ impl Play {
             println!("{from:?}: {}", bytes.escape_ascii());
         }
         self.gate.feed(from, &bytes);
+        let reason = self.gate.gate.ending().map(|ending| ending.reason);
+        assert_ne!(reason, Some(Reason::Malformed));
         self.deliver();
         !bytes.is_empty()
     }
