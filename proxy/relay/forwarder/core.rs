@@ -160,6 +160,13 @@ impl Core {
         }
     }
 
+    /// Drops the bytes that the current step would forward.
+    pub(super) fn withhold_instead(&mut self) {
+        if let Run::Forward(left) = self.run {
+            self.run = Run::Withhold(left);
+        }
+    }
+
     /// Gives up the current step, because its bytes will not arrive or have no receiver. Returns its rest.
     pub(super) fn abandon(&mut self) -> Option<Step> {
         match std::mem::replace(&mut self.run, Run::Undecided) {

@@ -451,6 +451,12 @@ impl<S: Socket> Forwarder<S> {
         behind_login.all(|frame| frame == ping).then_some(reason)
     }
 
+    /// Drops the bytes that the gate has let pass and the receiver has not got. They do not count as lost.
+    pub(super) fn withdraw(&mut self) {
+        self.core.withhold_instead();
+        self.sink.withdraw();
+    }
+
     /// Sends what TLS or WebSocket have to say on their own; returns whether the receiver's socket has failed.
     #[inline]
     pub(super) fn flush(&mut self, cx: &mut Context<'_>, receiver: Option<&mut S>) -> bool {

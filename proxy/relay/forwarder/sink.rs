@@ -91,6 +91,11 @@ impl<S: Socket> Sink<S> {
         self.lost += bytes;
     }
 
+    /// Drops the gathered bytes, which are no loss.
+    pub(super) fn withdraw(&mut self) {
+        self.gathered = Buffer::default();
+    }
+
     /// Adds the gate's own bytes.
     pub(super) fn inject(&mut self, bytes: &[u8]) {
         if self.is_open {

@@ -148,6 +148,16 @@ impl<S: Socket> Directions<S> {
         forwarder.has_given_up(cx, client, gate)
     }
 
+    /// Drops the client's bytes that wait for the dial, unless a message may be among them. A login is no loss.
+    pub(super) fn withdraw_login(&mut self, gate: &dyn RelayGate) {
+        let has_message = self.has_published() || gate.uncounted() > 0;
+        // Before a broker has answered, this holds only for bytes whose meaning is unknown.
+        let is_unread = gate.drop_facts().may_acknowledge;
+        if self.sockets.broker.is_none() && !has_message && !is_unread {
+            self.forwarders.client.withdraw();
+        }
+    }
+
     /// Whether a part of the client's next frame has arrived.
     pub(in crate::relay) fn is_client_within_frame(&mut self) -> bool {
         self.is_client_within_record() || !self.forwarders.client.is_quiet()

@@ -197,6 +197,7 @@ impl<S: Socket> Pump<S> {
     /// Ends a connection without its broker. The client sees the end of the stream, without an error message.
     pub(super) fn end_without_broker(&mut self, ending: Ending) {
         self._entry = None;
+        self.directions.withdraw_login(&*self.gate);
         self.directions.set_broker(None);
         self.handle(ClosingEvent::Abandoned(ending));
     }

@@ -53,6 +53,31 @@ async fn after_an_outage_the_broker_gets_only_the_living_login_of_a_device_that_
     for mut dials in dead {
         assert_eq!(rest(&mut dials.recv().await.unwrap()).await, NOTHING);
     }
+    assert_eq!(lost_bytes(&shared), 0);
+}
+
+fn lost_bytes(shared: &Relay) -> u64 {
+    let metrics = shared.services.render();
+    let series = "sizegate_lost_bytes_total{direction=\"send\"} ";
+    let value = metrics.lines().find_map(|line| line.strip_prefix(series));
+    value.unwrap().parse().unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_login_without_a_broker_is_a_loss_only_if_a_message_follows_it() {
+    for (behind, is_loss) in [(&[0xC0, 0][..], false), (SMALL, true)] {
+        let setting = Setting {
+            broker_up_after: Duration::MAX,
+            ..Setting::default()
+        };
+        let mut bench = setting.start();
+        let bytes = [CONNECT_V5, behind].concat();
+        bench.client.write_all(&bytes).await.unwrap();
+        bench.client.shutdown().await.unwrap();
+        let shared = Arc::clone(&bench.shared);
+        bench.ended().await;
+        assert_eq!(lost_bytes(&shared) > 0, is_loss);
+    }
 }
 
 /// A host that is down leaves an attempt unanswered. A distant broker is only slow, and would get that login directly.
@@ -99,6 +124,7 @@ async fn a_connection_without_a_broker_ends_after_the_connect_timeout() {
         );
         let (side, reason) = ("broker", "upstream-unreachable");
         assert!(has_closed(&shared, protocol.protocol, side, reason));
+        assert_eq!(lost_bytes(&shared), 0, "{}", protocol.protocol);
     }
 }
 
