@@ -25,6 +25,7 @@ mod failover;
 mod faults;
 mod for_developers;
 mod full_broker;
+mod impatient;
 mod java_and_go;
 mod kubernetes;
 mod limits;

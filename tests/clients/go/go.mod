@@ -6,3 +6,5 @@ require (
 	github.com/eclipse/paho.golang v0.24.0
 	github.com/rabbitmq/amqp091-go v1.17.0
 )
+
+require github.com/Azure/go-amqp v1.7.0

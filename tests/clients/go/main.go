@@ -106,6 +106,8 @@ func run(client library, name any, arguments []any) []string {
 		report(client.subscribe(arguments[0].(string)))
 	case "receive":
 		return receive(int(arguments[0].(float64)), time.Duration(arguments[1].(float64)*float64(time.Second)))
+	case "begin_within":
+		report(client.(*amqp10).beginWithin(time.Duration(arguments[0].(float64) * float64(time.Second))))
 	case "sync":
 		report(client.sync())
 	case "close":
@@ -117,7 +119,7 @@ func run(client library, name any, arguments []any) []string {
 }
 
 func main() {
-	client := map[string]library{"amqp091_go": &amqp091{}, "pahogolang_5": &paho5{}}[os.Args[1]]
+	client := map[string]library{"amqp091_go": &amqp091{}, "go_amqp": &amqp10{}, "pahogolang_5": &paho5{}}[os.Args[1]]
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		var command []any
 		must(0, json.Unmarshal(lines.Bytes(), &command))

@@ -10,6 +10,7 @@ mod quorum_queue;
 mod rabbitmq;
 mod round_trip;
 mod spring_boot;
+mod valve;
 
 pub use ::support::*;
 pub use driver::{Driver, JAVA};
@@ -21,3 +22,4 @@ pub use quorum_queue::QuorumQueue;
 pub use rabbitmq::{RabbitMq, Release};
 pub use round_trip::{AfterRefusal, RoundTrip};
 pub use spring_boot::SpringBoot;
+pub use valve::Valve;
