@@ -22,6 +22,8 @@
 mod addresses;
 mod compat;
 mod figures;
+#[cfg(test)]
+mod fleet_tests;
 mod intake;
 mod problems;
 mod senders;
@@ -309,9 +311,11 @@ impl Traffic {
             if !connection.samples.is_empty() {
                 self.add_denied(connection);
             }
-            if row == RowState::Found || may_need_row {
+            if row == RowState::Found {
                 // A new row may lack the earlier messages of this connection, so it needs a sample.
                 connection.sampler.begin_anew(&self.sampling);
+            } else if may_need_row {
+                connection.sampler.take_next();
             }
         }
 
@@ -359,7 +363,7 @@ impl Traffic {
         let earlier = Duration::from_secs(self.second.load(Relaxed) - 1);
         let uptime = now.saturating_duration_since(self.started);
         self.second.store(uptime.as_secs() + 1, Relaxed);
-        self.sampling.budget.refill();
+        self.sampling.begin_second();
         self.addresses.begin_second();
         let began = std::mem::replace(&mut *lock(&self.second_began), now);
         let lasted = now.saturating_duration_since(began);

@@ -50,6 +50,10 @@ impl Scene {
         );
     }
 
+    fn spend_budget(&self) {
+        (0..MAX_BUDGET).for_each(|_| self.traffic.sampling.budgets.sent.spend());
+    }
+
     /// Time passes until this many seconds after the start.
     fn wait_until(&self, seconds: u64) {
         let now = self.started + Duration::from_secs(seconds);
@@ -203,29 +207,54 @@ fn the_largest_messages_are_kept_one_for_each_client_and_address() {
 }
 
 #[test]
-fn a_connection_notes_few_messages_in_a_second_but_always_the_largest() {
+fn without_a_budget_a_connection_notes_only_its_largest_small_message() {
     let mut scene = Scene::new();
-    for address in 0..100 {
-        (0..MAX_BUDGET).for_each(|_| scene.traffic.sampling.budget.spend());
-        scene.send("bridge", &format!("topic {address}"), 1000);
+    for (address, size) in [
+        ("first", 1000),
+        ("first", 1000),
+        ("equal", 1000),
+        ("backup", 1001),
+        ("later", 500),
+    ] {
+        scene.spend_budget();
+        scene.send("bridge", address, size);
     }
-    assert_eq!(scene.traffic.largest().len(), MAX_FOR_LIST as usize);
-    scene.send("bridge", "backup", 1001);
-    assert_eq!(scene.traffic.largest()[0].address, "backup");
-    scene.wait_until(1);
-    scene.send("bridge", "later", 500);
-    assert_eq!(scene.traffic.largest().len(), MAX_FOR_LIST as usize + 2);
+    let largest = Vec::from_iter(scene.traffic.largest().into_iter().map(|it| it.address));
+    assert_eq!(largest, ["backup", "first"]);
 }
 
 #[test]
-fn samples_go_on_without_a_budget_only_while_they_find_addresses() {
+fn without_a_budget_a_connection_notes_a_few_large_deliveries_in_a_second() {
+    let (scene, connection) = (Scene::new(), &mut ConnectionTraffic::default());
+    let limits = Arc::new(unlimited()).identify(&Identity::default(), AddressSyntax::Topic);
+    let traffic = &scene.traffic;
+    let mut deliver = |size, count| {
+        for number in 0..count {
+            (0..MAX_BUDGET).for_each(|_| traffic.sampling.budgets.received.spend());
+            let address = format!("{size}/{number}");
+            let message = JudgedMessage {
+                direction: Direction::ToClient,
+                ..judged(&limits, &address, size)
+            };
+            traffic.meter(connection);
+            traffic.observe(connection, &message);
+        }
+        std::mem::take(&mut connection.samples).len()
+    };
+    assert_eq!(deliver(100_000, 1), 1);
+    assert_eq!(deliver(8_000, 100), 0);
+    assert_eq!(deliver(9_000, 100), usize::from(MAX_FOR_LIST) - 1);
+}
+
+#[test]
+fn samples_go_on_with_the_last_of_the_budget_only_while_they_find_addresses() {
     let mut scene = Scene::new();
-    (0..MAX_BUDGET).for_each(|_| scene.traffic.sampling.budget.spend());
+    (1..MAX_BUDGET).for_each(|_| scene.traffic.sampling.budgets.sent.spend());
     for address in 0..40 {
         scene.send("gateway", &format!("topic {address}"), 100);
     }
     assert_eq!(scene.traffic.size_classes().len(), 40);
-    scene.send("gateway", "topic 0", 100);
+    scene.send("other", "topic 0", 100);
     scene.send("gateway", "unseen", 100);
     assert_eq!(scene.traffic.size_classes().len(), 40);
 }
@@ -372,12 +401,7 @@ fn the_rules_see_a_steady_sender_in_each_period_and_no_sample_is_taken_for_that(
         (RULE_PERIOD + 1, 0, 0),
     ] {
         scene.wait_until(second.into());
-        (0..MAX_BUDGET).for_each(|_| scene.traffic.sampling.budget.spend());
-        scene
-            .traffic
-            .sampling
-            .least_of_largest
-            .store(1_000, Relaxed);
+        scene.spend_budget();
         let messages = [message("", "a", 100)];
         let taken = turn_under(
             &limits,
@@ -437,7 +461,7 @@ fn small_messages_show_in_each_second_which_rules_apply_until_all_have() {
     let limits = policy.identify(&Identity::default(), AddressSyntax::Topic);
     let (scene, mut connection) = (Scene::new(), ConnectionTraffic::default());
     let mut applied_after = |address: &str, count: u8| {
-        (0..MAX_BUDGET).for_each(|_| scene.traffic.sampling.budget.spend());
+        scene.spend_budget();
         let messages = vec![message("u", address, 20); count.into()];
         turn_under(
             &limits,
@@ -457,7 +481,7 @@ fn small_messages_show_in_each_second_which_rules_apply_until_all_have() {
     );
     scene.wait_until(1);
     assert_eq!(applied_after("c", 1), 3);
-    applied_after("a", MAX_FOR_LIST);
+    applied_after("a", 1);
     let meter = scene.traffic.meter(&mut connection);
     assert!(meter.is_small(Direction::ToBroker, 20));
 }

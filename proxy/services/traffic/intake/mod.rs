@@ -28,6 +28,7 @@ use gate::{Direction, VerdictKind};
 
 use self::note::{Note, SampledMessage};
 use self::sampler::Novelty;
+use super::senders::clients::RowState;
 use super::{ConnectionTraffic, Traffic, lock};
 use crate::services::names::{ClientKey, ConnectionFields};
 
@@ -131,16 +132,17 @@ impl Traffic {
             return Novelty::Known;
         }
 
-        lock(&self.users).note(note, &mut connection.user);
+        if lock(&self.users).note(note, &mut connection.user) == RowState::Found {
+            // The new row lacks the earlier sizes of this connection.
+            connection.sampler.begin_anew(&self.sampling);
+        }
         match note.direction {
             Direction::ToBroker => lock(&self.classes).add(note, fields.connection),
             Direction::ToClient => {
-                lock(&self.deliveries).add(note, fields.connection);
                 if let Some(copy) = note.copy_of_job() {
                     lock(&self.copies).add(&Arc::new(copy), fields.connection);
                 }
-                // Only sent messages bring new addresses.
-                Novelty::Known
+                lock(&self.deliveries).add(note, fields.connection)
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Recognizes messages that add nothing to an earlier sample, without an allocation or a lock.
 //!
 //! A message is a *repeat* if its connection has had a similar one that is at least as large, to the same address and in the
-//! same second. All connections share one table, because a table in each would cost more than the connection. An
+//! same second, or minute. All connections share one table, because a table in each would cost more than the connection. An
 //! entry may be overwritten at any time, which only costs a further sample.
 //!
 //! ```text
@@ -28,6 +28,26 @@ pub(super) struct RepeatFilter {
 /// Only messages of the same scope repeat each other.
 #[derive(Clone, Copy, Debug, Default, Hash)]
 pub(super) struct RepeatScope(u64);
+
+/// How long a message has repeats.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum RepeatPeriod {
+    Second,
+    Minute,
+}
+
+impl RepeatScope {
+    /// The part of this scope that a second belongs to.
+    pub(super) fn within(self, period: RepeatPeriod, second: u32) -> Self {
+        let second = u64::from(second);
+        let part = match period {
+            RepeatPeriod::Second => 2 * second,
+            // The minutes of two scopes begin at different times, so that their samples are spread.
+            RepeatPeriod::Minute => 2 * ((second + self.0 % 60) / 60) + 1,
+        };
+        Self(self.0 ^ part.rotate_right(u32::BITS))
+    }
+}
 
 impl RepeatFilter {
     /// A scope that has had no message.

@@ -7,14 +7,14 @@
 //! | --- | --- |
 //! | `suggest` must know each large message | all over [`MAX_UNSAMPLED`] |
 //! | the largest size of each client is exact, and known to be recent | each other one that is the largest of its connection in this hour |
-//! | the list of the largest messages | [`MAX_FOR_LIST`] a second that are large enough for it |
-//! | the addresses of small messages | [`MAX_SMALL`] sent ones a second, while the [`SampleBudget`] lasts |
+//! | the list of the largest messages | [`MAX_FOR_LIST`] deliveries a second over 8 KiB that are large enough for it |
+//! | the addresses of other messages | [`MAX_SMALL`] a second, while the [`SampleBudget`] of their direction lasts |
 //! | whether each rule has applied, and how close it is to its limit | up to [`MAX_SMALL`] a second that may show that, and all that may be near the limit of an address rule. They are counted, but not kept |
 //!
 //! Of these, [`RepeatFilter`] drops the messages that add nothing to an earlier one.
 //!
 //! ```text
-//! The budget is spent, all rules have applied, and the list is full of larger messages:
+//! The budget is spent, and all rules have applied:
 //!     sent      100   100   300   200   20,000   200   9,000 to another address
 //!     sampled   yes   no    yes   no    yes      no    yes
 //! ```
@@ -25,7 +25,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use gate::internal::{JudgedMessage, known_up_to, near_address_limit};
 use gate::{Direction, Meter};
 
-use super::repeats::{RepeatFilter, RepeatScope};
+use super::repeats::{RepeatFilter, RepeatPeriod, RepeatScope};
 use crate::services::traffic::ByDirection;
 
 /// The state of one connection.
@@ -34,7 +34,7 @@ pub(crate) struct Sampler {
     progress: ByDirection<Progress>,
     /// The second of its latest turn, from 1; 0 before the first turn.
     second: u32,
-    /// This connection in this second.
+    /// This connection, since it last began anew.
     scope: RepeatScope,
 }
 
@@ -47,6 +47,8 @@ struct Progress {
     shown: u8,
     /// Those of them that a table needed; `needed <= shown`.
     needed: u8,
+    /// Whether the next message is a sample, however small.
+    wants_next: bool,
     /// The size up to which the usage of the rules needs no further message in this [`RULE_PERIOD`].
     known_to_rules: u32,
     /// The size from which a message may be near the limit of an address rule; none without such rules.
@@ -56,7 +58,7 @@ struct Progress {
 /// What the samplers of all connections share.
 #[derive(Debug, Default)]
 pub(crate) struct SharedSampling {
-    pub(crate) budget: SampleBudget,
+    pub(crate) budgets: ByDirection<SampleBudget>,
     /// The size that a message must exceed to be in the list of the largest.
     pub(crate) least_of_largest: AtomicU64,
     repeats: RepeatFilter,
@@ -70,11 +72,10 @@ impl Sampler {
             if second / RULE_PERIOD != self.second / RULE_PERIOD {
                 self.show_rules_again();
             }
-            if second / RENEWAL != self.second / RENEWAL {
+            if second / RENEWAL != self.second / RENEWAL || self.second == 0 {
                 self.begin_anew(shared);
             }
             self.second = second;
-            self.scope = shared.repeats.new_scope();
             for progress in [&mut self.progress.sent, &mut self.progress.received] {
                 progress.shown = 0;
                 progress.needed = 0;
@@ -87,6 +88,12 @@ impl Sampler {
         self.progress.sent.largest = 0;
         self.progress.received.largest = 0;
         self.scope = shared.repeats.new_scope();
+    }
+
+    /// Makes the next message in each direction a sample, and keeps the largest sizes.
+    pub(crate) fn take_next(&mut self) {
+        self.progress.sent.wants_next = true;
+        self.progress.received.wants_next = true;
     }
 
     /// The metrics forget old sizes, so they have to see a steady sender again from time to time.
@@ -125,13 +132,20 @@ impl Sampler {
             return false;
         }
         progress.needed = progress.needed.saturating_add(1);
+        let is_wanted = std::mem::take(&mut progress.wants_next);
         self.raise(direction, size);
-        if shared.repeats.is_repeated(self.scope, message) {
+
+        // Steady senders must leave the rest of a low budget to new addresses.
+        let is_saving = is_budgeted(direction, size) && shared.budgets.of(direction).is_low();
+        let period = match is_saving {
+            true => RepeatPeriod::Minute,
+            false => RepeatPeriod::Second,
+        };
+        let scope = self.scope.within(period, self.second);
+        if shared.repeats.is_repeated(scope, message) && !is_wanted {
             return false;
         }
-        if is_budgeted(direction, size) {
-            shared.budget.spend();
-        }
+        shared.spend(direction, size);
         true
     }
 
@@ -148,7 +162,7 @@ impl Sampler {
         // A sample that was new to the tables is given back to the budget. Otherwise, the budget would delay learning the
         // addresses of a new fleet.
         if novelty == Novelty::New && is_budgeted(direction, size) {
-            shared.budget.add(1);
+            shared.budgets.of(direction).add(1);
         }
     }
 
@@ -163,22 +177,21 @@ impl Sampler {
         progress.shown = progress.shown.saturating_add(1);
         progress.needed = progress.needed.saturating_add(1);
         progress.known_to_rules = u32::MAX;
-        if is_budgeted(direction, size) {
-            shared.budget.spend();
-        }
+        shared.spend(direction, size);
     }
 
     /// The largest size that no table needs now.
     #[inline]
     fn largest_unneeded(&self, direction: Direction, shared: &SharedSampling) -> u64 {
         let progress = self.progress.of(direction);
-        let seeks_addresses = direction == Direction::ToBroker
-            && progress.needed < MAX_SMALL
-            && !shared.budget.is_spent();
-        if seeks_addresses {
+        let seeks_addresses =
+            progress.needed < MAX_SMALL && !shared.budgets.of(direction).is_spent();
+        if seeks_addresses || progress.wants_next {
             0
-        } else if progress.needed < MAX_FOR_LIST {
-            progress.largest.min(shared.least_of_largest.load(Relaxed))
+        } else if progress.largest > Meter::MAX_UNNOTED && progress.needed < MAX_FOR_LIST {
+            // A site with few users and addresses never fills that list, so small messages must not count for it.
+            let least = shared.least_of_largest.load(Relaxed);
+            least.clamp(Meter::MAX_UNNOTED, progress.largest)
         } else {
             progress.largest
         }
@@ -192,9 +205,24 @@ impl Sampler {
     }
 }
 
+impl SharedSampling {
+    /// Adds the samples of one second to the budgets.
+    pub(crate) fn begin_second(&self) {
+        for direction in Direction::ALL {
+            self.budgets.of(direction).add(SAMPLES_A_SECOND);
+        }
+    }
+
+    fn spend(&self, direction: Direction, size: u64) {
+        if is_budgeted(direction, size) {
+            self.budgets.of(direction).spend();
+        }
+    }
+}
+
 /// Whether a sample is paid for from the [`SampleBudget`].
 fn is_budgeted(direction: Direction, size: u64) -> bool {
-    direction == Direction::ToBroker && size <= Meter::MAX_UNNOTED
+    size <= *MAX_UNSAMPLED.of(direction)
 }
 
 /// What a sample has added to the size classes.
@@ -205,7 +233,7 @@ pub(crate) enum Novelty {
     Known,
 }
 
-/// The small messages that all connections together may still sample in vain. Threads may lose an update to each
+/// The messages of one direction that all connections together may still sample in vain. Threads may lose an update to each
 /// other, which only costs a sample.
 #[derive(Debug)]
 pub(crate) struct SampleBudget(AtomicU64);
@@ -217,11 +245,6 @@ impl Default for SampleBudget {
 }
 
 impl SampleBudget {
-    /// Adds the samples of one second.
-    pub(crate) fn refill(&self) {
-        self.add(SAMPLES_A_SECOND);
-    }
-
     pub(crate) fn spend(&self) {
         let left = self.0.load(Relaxed).saturating_sub(1);
         self.0.store(left, Relaxed);
@@ -230,6 +253,10 @@ impl SampleBudget {
     fn add(&self, samples: u64) {
         let left = self.0.load(Relaxed) + samples;
         self.0.store(left.min(MAX_BUDGET), Relaxed);
+    }
+
+    fn is_low(&self) -> bool {
+        self.0.load(Relaxed) < MAX_BUDGET / 2
     }
 
     #[inline]

@@ -22,9 +22,10 @@ use gate::{Direction, Meter};
 
 use super::client_counters::ClientCounters;
 use super::departed::{RowClaim, SpareRows};
+use super::lightest::LightRows;
 use super::logins::ClientPresence;
 use super::row_history::{Busiest, Recent, RowHistory, RowReading};
-use super::weight::{Contribution, Shares, Weight, lightest};
+use super::weight::{Contribution, Shares, Weight};
 use crate::services::names::{ClientKey, ConnectionFields};
 use crate::services::traffic::figures::histogram::plausible;
 use crate::services::traffic::figures::history::{Period, Sums, SumsHistory, may_cover};
@@ -59,9 +60,10 @@ pub(crate) struct ListedClients {
     list: Mutex<HashMap<ClientKey, ListedClient>>,
     unlisted_bytes: Shares,
     unlisted_messages: Shares,
-    /// These two are locked after the list.
+    /// These three are locked after the list.
     visitors: Visitors,
     spare: Mutex<SpareRows>,
+    light: Mutex<LightRows>,
     /// The number of the current minute, from 1.
     minute: AtomicU32,
 }
@@ -160,6 +162,7 @@ impl Default for ListedClients {
             unlisted_messages: Shares::default(),
             visitors: Visitors::default(),
             spare: Mutex::default(),
+            light: Mutex::default(),
             minute: 1.into(),
         }
     }
@@ -326,28 +329,33 @@ impl ListedClients {
         if let Some(found) = spare.take(claim_of) {
             return Some(found);
         }
-        if !spare.may_search() && !turn.iter().any(Contribution::completes_share) {
+        if spare.may_search() {
+            let claims = list
+                .iter()
+                .map(|(client, listed)| (client, self.claim(listed)));
+            spare.search(claims.collect());
+            if let Some(found) = spare.take(claim_of) {
+                return Some(found);
+            }
+        }
+        if !turn.iter().any(Contribution::completes_share) {
             return None;
         }
 
-        let claims = Vec::from_iter(
-            list.iter()
-                .map(|(client, listed)| (client, self.claim(listed))),
-        );
-        spare.search(claims.clone());
-        if let Some(found) = spare.take(claim_of) {
-            return Some(found);
-        }
-
-        let weights = claims
-            .into_iter()
-            .map(|(client, claim)| (client, claim.weight));
-        let (smallest, needed) = lightest(weights.collect(), MAX_CHATTY).expect("a full list");
+        let mut light = lock(&self.light);
+        let weight_of = |client: &ClientKey| Some(self.weight(list.get(client)?));
+        let (smallest, needed) = light.next(weight_of).or_else(|| {
+            let weights = list
+                .iter()
+                .map(|(client, listed)| (client, self.weight(listed)));
+            light.search(weights.collect());
+            light.next(weight_of)
+        })?;
         // The listed clients have grown since the last time.
         let [bytes, messages] = turn;
         match (bytes.earns(needed.bytes), messages.earns(needed.messages)) {
             (None, None) => None,
-            (bytes, messages) => Some((smallest.clone(), needed.handicap(bytes, messages))),
+            (bytes, messages) => Some((smallest, needed.handicap(bytes, messages))),
         }
     }
 
@@ -402,7 +410,7 @@ impl ListedClients {
             let now = self.reading(listed);
             listed.history.begin(period, now);
             if period == Period::Hour {
-                listed.handicap.forget(self.claim(listed).weight);
+                listed.handicap.forget(self.weight(listed));
             }
         }
     }
@@ -446,6 +454,13 @@ impl ListedClients {
         }
     }
 
+    fn weight(&self, listed: &ListedClient) -> Weight {
+        let counters = self.counters_at(listed.index);
+        listed
+            .handicap
+            .plus(Loads::of_sums(counters.sums()).total())
+    }
+
     fn claim(&self, listed: &ListedClient) -> RowClaim {
         let counters = self.counters_at(listed.index);
         let counted = Loads::of_sums(counters.sums()).total();
@@ -463,7 +478,5 @@ impl ListedClients {
 
 /// The most clients with counters. Their rows take about 1 MiB, or 4 MiB if each has messages of all sizes.
 pub(crate) const MOST_CLIENTS: usize = 512;
-/// The most of them that stay for their messages.
-const MAX_CHATTY: usize = 64;
 /// The most IP addresses of one client.
 const MAX_PEERS: usize = 8;

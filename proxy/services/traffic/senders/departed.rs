@@ -68,6 +68,10 @@ impl SpareRows {
         self.searches = self.searches.saturating_add(1);
 
         rows.retain(|(_, claim)| self.is_spare(claim));
+        if rows.is_empty() {
+            // In a connected fleet, each further search of this second would be in vain too.
+            self.searches = MAX_SEARCHES;
+        }
         rows.sort_unstable_by_key(|(_, claim)| claim.weight.bytes);
         rows.truncate(rows.len().div_ceil(2).min(MAX_FOUND));
         self.clients = rows

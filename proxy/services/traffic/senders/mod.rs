@@ -3,6 +3,7 @@
 mod client_counters;
 pub(super) mod clients;
 mod departed;
+mod lightest;
 pub(super) mod logins;
 pub(super) mod peaks;
 pub(super) mod row_history;

@@ -45,8 +45,8 @@ impl UserCounters {
                 let bytes_before = tally.bytes.fetch_add(bytes, Relaxed);
 
                 if !counters.is_listed.load(Relaxed) {
-                    has_doubled |=
-                        doubles(bytes_before, bytes) || doubles(messages_before, messages);
+                    has_doubled |= doubles(bytes_before, bytes, MIN_DOUBLED_BYTES)
+                        || doubles(messages_before, messages, MIN_DOUBLED_MESSAGES);
                 }
                 if over != 0 {
                     tally.over_limit.fetch_add(over, Relaxed);
@@ -58,10 +58,11 @@ impl UserCounters {
     }
 }
 
-/// Whether a sum passes another power of two.
+/// Whether a sum passes another power of two, from `least` on.
 #[inline]
-fn doubles(before: u64, more: u64) -> bool {
-    before > 0 && before.wrapping_add(more).leading_zeros() < before.leading_zeros()
+fn doubles(before: u64, more: u64, least: u64) -> bool {
+    let after = before.wrapping_add(more);
+    after >= least && after.leading_zeros() < before.leading_zeros()
 }
 
 impl Counters {
@@ -152,3 +153,7 @@ impl Counters {
 }
 
 const PERIODS_OF_HOUR: u64 = 3;
+/// Each device of a fleet doubles its sums a dozen times in its first minute, and none of them deserves a row for that.
+/// A flood passes these within a second.
+const MIN_DOUBLED_BYTES: u64 = 128 << 10;
+const MIN_DOUBLED_MESSAGES: u64 = 128;

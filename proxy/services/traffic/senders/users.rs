@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use gate::Direction;
 
+use super::clients::RowState;
 use super::row_history::{Busiest, Recent, RowHistory};
 use super::user_counters::{Counters, Counts, UserCounters};
 use super::weight::{Weight, lightest};
@@ -97,8 +98,9 @@ fn since(earlier: Tally, now: Tally) -> Tally {
 }
 
 impl ListedUsers {
-    /// Records a message of a connection, and lets it share the counters of its user.
-    pub(crate) fn note(&mut self, note: &Arc<Note>, counters: &mut UserCounters) {
+    /// Records a message of a connection, and lets it share the counters of its user. [`RowState::Found`] says that it
+    /// has just got them, after earlier samples without them.
+    pub(crate) fn note(&mut self, note: &Arc<Note>, counters: &mut UserCounters) -> RowState {
         let name = note.client.user.as_deref().unwrap_or_default();
         let own = counters.0.get_or_insert_default();
         let period = self.periods + 1;
@@ -129,7 +131,7 @@ impl ListedUsers {
 
         let Some(user) = self.row(name) else {
             self.missed_at = minute;
-            return;
+            return RowState::Unchanged;
         };
 
         if may_have_missed {
@@ -149,6 +151,10 @@ impl ListedUsers {
             }
             own.move_into(&user.counters, period);
             *own = Arc::clone(&user.counters);
+        }
+        match !is_shared && has_waited {
+            true => RowState::Found,
+            false => RowState::Unchanged,
         }
     }
 

@@ -159,7 +159,9 @@ impl SizeClass {
     }
 
     /// Adds the messages of another class. Returns whether one of them is the largest so far.
-    pub(crate) fn add(&mut self, other: &Self) -> bool {
+    ///
+    /// A shape takes longer to find than a message to forward, so the caller says if it knows the shapes to be equal.
+    pub(crate) fn add(&mut self, other: &Self, is_same_shape: bool) -> bool {
         let known = &self.largest.address;
         let address = &other.largest.address;
         if known != address || other.prefix.is_some() {
@@ -169,7 +171,7 @@ impl SizeClass {
             self.prefix = Some(common.flat_map(|(pair, _)| [pair.0, pair.1]).collect());
             self.has_several_shapes = self.has_several_shapes
                 || other.has_several_shapes
-                || shape(known) != shape(address);
+                || !is_same_shape && shape(known) != shape(address);
         }
 
         self.has_several_users |=

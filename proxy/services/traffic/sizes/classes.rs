@@ -169,7 +169,7 @@ impl SizeClasses {
             let band = Band::of(note);
             let table = self.tables.entry((band, detail)).or_default();
             if let Some(known) = table.classes.get_mut(&key) {
-                let has_grown = known.add(&class);
+                let has_grown = known.add(&class, detail == Detail::Shape);
                 return if has_grown { Novelty::New } else { novelty };
             }
             if table.classes.len() < detail.room(band) {

@@ -4,6 +4,8 @@
 pub(crate) fn shape(address: &str) -> String {
     if let Some((start, name)) = GENERATED
         .iter()
+        // This search is much faster than the split.
+        .filter(|it| address.contains(*it))
         .find_map(|it| Some((address.split_once(it)?.0, it)))
     {
         return format!("{}{name}*", shape(start));
