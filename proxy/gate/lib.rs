@@ -67,7 +67,7 @@ pub mod internal {
     pub use crate::contract::hints::{Escalation, Hints, MissedAnswer, Remedy};
     pub use crate::contract::info::*;
     pub use crate::contract::pacing::QuotaNames;
-    pub use crate::contract::recorder::{ControlExcess, Observer, Recorder};
+    pub use crate::contract::recorder::{ControlExcess, Observer, Recorder, TableGrowth};
     pub use crate::contract::relay_gate::RelayGate;
     pub use crate::contract::shutdown::*;
     pub use crate::flags::GateFlags;

@@ -29,7 +29,7 @@ pub use meter::{Histogram, Meter, NotAccepted, OwnChanges, OwnMetric, OwnMetricK
 pub(crate) use pacing::QuotaNames;
 #[doc(hidden)]
 pub use pacing::{FrameKind, FrameRole, Outline, Standing};
-pub(crate) use recorder::{ControlExcess, Recorder};
+pub(crate) use recorder::{ControlExcess, Recorder, TableGrowth};
 pub(crate) use relay_gate::RelayGate;
 pub(crate) use shutdown::{ConsumedQueues, ConsumerStatus, JobScope, QueueId, ShutdownCommand};
 pub(crate) use step::SIDES;

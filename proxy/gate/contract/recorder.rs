@@ -40,6 +40,20 @@ pub trait Observer {
     fn control_over_limit(&mut self, excess: ControlExcess, meter: &mut Meter) {
         meter.reports.push(excess.into());
     }
+
+    /// Whether the memory has room for large tables of the connection to grow. If not, they have reached their ceiling.
+    fn has_room_for(&self, _growth: TableGrowth) -> bool {
+        true
+    }
+}
+
+/// The memory of a connection's tables, in bytes.
+#[derive(Clone, Copy, Debug)]
+pub struct TableGrowth {
+    /// What they take now.
+    pub held: usize,
+    /// What they may add before they ask again.
+    pub further: usize,
 }
 
 /// A packet or frame that is no message, and is over its limit.
@@ -154,6 +168,12 @@ impl<'a> Recorder<'a> {
     #[cold]
     pub(crate) fn control_over_limit(&mut self, excess: ControlExcess) {
         self.observer.control_over_limit(excess, self.meter);
+    }
+
+    /// See [`Observer::has_room_for`].
+    #[cold]
+    pub(crate) fn has_room_for(&self, growth: TableGrowth) -> bool {
+        self.observer.has_room_for(growth)
     }
 
     fn show(&mut self, message: &JudgedMessage<'_>) {

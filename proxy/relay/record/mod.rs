@@ -15,7 +15,7 @@ use std::sync::Arc;
 use gate::contract::{Ceiling, LoginOutcome};
 use gate::internal::{
     ControlExcess, GateEvent, Hints, JudgedMessage, LimitSign, Notice, Observer, RelayGate,
-    is_debugged, is_management,
+    TableGrowth, is_debugged, is_management,
 };
 use gate::{
     Direction, Ending, Limits, Meter, NotAccepted, OwnChanges, PerSide, Phase, Reason, Refusal,
@@ -556,6 +556,12 @@ impl Observer for ConnectionRecord {
 
     fn control_over_limit(&mut self, excess: ControlExcess, _: &mut Meter) {
         self.faults.push(Unlogged::ControlOverLimit(excess));
+    }
+
+    fn has_room_for(&self, growth: TableGrowth) -> bool {
+        self.services
+            .memory
+            .has_room_for_tables(growth.held, growth.further)
     }
 }
 

@@ -82,6 +82,10 @@ impl Room {
         self.free < cost.idle()
     }
 
+    pub(super) fn fits(self, bytes: usize) -> bool {
+        bytes <= self.free
+    }
+
     /// The connected clients, and the further ones of this kind that fit.
     pub(crate) fn fitting_clients(self, cost: ClientCost) -> usize {
         self.connected + self.free / cost.idle()

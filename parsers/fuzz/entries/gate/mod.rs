@@ -22,6 +22,7 @@ mod terms;
 use gate::contract::LoginOutcome;
 use gate::internal::{
     GateEvent, Hints, JudgedMessage, LoginReport, Notice, Observer, Recorder, RelayGate,
+    TableGrowth,
 };
 use gate::{Ending, Meter, Refusal, Report, Side, Step};
 

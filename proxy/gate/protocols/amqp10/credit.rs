@@ -313,6 +313,14 @@ impl LinkCredit {
         self.left().is_some_and(|left| left <= 0)
     }
 
+    /// The further deliveries that the receiver allows.
+    pub(super) fn remaining(&self) -> u32 {
+        let granted = || self.grant.map_or(0, |grant| grant.link_credit);
+        // A link that was given up before its answer has had no delivery.
+        self.left()
+            .map_or_else(granted, |left| u32::try_from(left).unwrap_or(0))
+    }
+
     /// The encoded properties of the receiver's last flow.
     pub(super) fn properties(&self) -> Option<Box<[u8]>> {
         self.properties.clone()

@@ -9,26 +9,34 @@ use super::link::Link;
 use crate::contract::Side;
 use crate::hash::hash_of;
 
-/// The hashes of their addresses; empty before a shutdown, and at most [`MAX_NODES`].
-#[derive(Debug, Default)]
-pub(super) struct DynamicNodes(BTreeSet<u64>);
+#[derive(Debug)]
+pub(super) struct DynamicNodes {
+    /// The hashes of their addresses; empty before a shutdown.
+    addresses: BTreeSet<u64>,
+    /// A node is not forgotten when its link is detached, so the table needs the ceiling of the links.
+    most: usize,
+}
 
 impl DynamicNodes {
+    pub(super) fn new(most: usize) -> Self {
+        Self {
+            addresses: BTreeSet::new(),
+            most,
+        }
+    }
+
     /// Remembers the node of a link, if the broker has created it.
     pub(super) fn learn(&mut self, link: &Link) {
-        if link.is_dynamic() && self.0.len() < MAX_NODES {
-            self.0.extend(link.address().map(hash_of));
+        if link.is_dynamic() && self.addresses.len() < self.most {
+            self.addresses.extend(link.address().map(hash_of));
         }
     }
 
     /// Marks a link that receives from a remembered node.
     pub(super) fn mark(&self, link: &mut Link) {
-        let is_known = |address| self.0.contains(&hash_of(address));
+        let is_known = |address| self.addresses.contains(&hash_of(address));
         if link.carries(Side::Broker) && link.address().is_some_and(is_known) {
             link.set_dynamic();
         }
     }
 }
-
-/// A node is not forgotten when its link is detached, so the table needs the ceiling of the links.
-const MAX_NODES: usize = super::store::MAX_LINKS;

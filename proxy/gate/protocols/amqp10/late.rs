@@ -3,6 +3,9 @@
 //! rhea sends its queued messages when credit arrives, even after its close. No broker accepts such a message, and most
 //! end the session or the connection. sizegate cannot count it against a limit, so it drops the transfer, and the other
 //! links go on.
+//!
+//! But rhea has one queue for the whole session. If the closed link runs out of credit, its next message would block all
+//! links for ever, without an error. So the session is ended then, as it would be directly.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,6 +24,12 @@ pub(super) struct ClosedSenders(BTreeMap<(Channel, Handle), ClosedSender>);
 #[derive(Debug, Default)]
 struct ClosedSender {
     address: Option<Arc<str>>,
+    /// Its [`Link::answer_hash`], which stands for its name.
+    name: u64,
+    /// The credit that it had left at its close.
+    credit: u32,
+    /// The deliveries that it has begun since then.
+    deliveries: u32,
     /// Its delivery whose last frame has not arrived.
     unfinished: Option<LateDelivery>,
 }
@@ -40,6 +49,22 @@ pub(super) struct LateTransfer {
     pub(super) begins: Option<u32>,
     /// The id of the delivery that it completes, if the client awaits an outcome.
     pub(super) awaits_outcome: Option<u32>,
+    /// The credit of its sender at its close.
+    credit: u32,
+    /// The deliveries that its sender has completed since then; 0 while one is unfinished.
+    completed: u32,
+}
+
+impl LateTransfer {
+    /// Whether its sender can send no further message. One that had no credit at its close got `later_credit`.
+    pub(super) fn uses_credit_up(&self, later_credit: u32) -> bool {
+        let credit = if self.credit > 0 {
+            self.credit
+        } else {
+            later_credit
+        };
+        credit > 0 && self.completed >= credit
+    }
 }
 
 impl ClosedSenders {
@@ -52,8 +77,17 @@ impl ClosedSenders {
         });
         *self.entry(channel, handle) = ClosedSender {
             address: link.shared_address(),
+            name: link.answer_hash(),
+            credit: link.remaining_credit(),
+            deliveries: 0,
             unfinished,
         };
+    }
+
+    /// Whether a closed sender had the name of this new one.
+    pub(super) fn has_name_of(&self, link: &Link) -> bool {
+        let name = link.answer_hash();
+        self.0.values().any(|sender| sender.name == name)
     }
 
     /// Records a transfer that is dropped. Each delivery is counted and logged once.
@@ -83,11 +117,14 @@ impl ClosedSenders {
             count(delivery, sender.address.as_deref(), recorder);
         }
 
+        sender.deliveries = sender.deliveries.saturating_add(begins.is_some().into());
         sender.unfinished = transfer.more.then_some(delivery);
         let awaits_outcome = !(transfer.more || transfer.aborted || delivery.is_settled);
         LateTransfer {
             begins,
             awaits_outcome: awaits_outcome.then_some(delivery.id),
+            credit: sender.credit,
+            completed: if transfer.more { 0 } else { sender.deliveries },
         }
     }
 

@@ -54,7 +54,7 @@ use parsers::Parsed;
 use parsers::amqp10::{Fault, FrameHeader, Malformed, Protocol, protocol_header};
 
 pub(crate) use self::presettled::METRICS;
-use self::store::{LinkId, SessionKey};
+use self::store::{LinkId, MAX_LINKS, SessionKey};
 use super::{Opening, Recognition};
 #[allow(deprecated, reason = "it stays available")]
 pub use crate::compat::OnOpaque;
@@ -105,5 +105,5 @@ fn unexpected(header: &FrameHeader) -> Halt {
 
 /// Makes the gate of a connection.
 pub(crate) fn open(opening: &Opening<'_>, sockets: SocketFacts) -> impl FrameHandler + use<> {
-    connection::Connection::new(opening, sockets)
+    connection::Connection::new(opening, sockets, MAX_LINKS)
 }

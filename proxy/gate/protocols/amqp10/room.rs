@@ -1,62 +1,154 @@
-//! One ceiling for the memory of a connection's sessions and links, measured in links.
+//! The two ceilings for the sessions and links of a connection.
 //!
-//! It is the memory of 1,024 sessions with 4,096 links each. A session that has detached its links keeps their memory,
-//! so its [capacity](super::store::Store::capacity) counts. Each further session counts as a few links.
+//! The fixed one is measured in links, and allows 1,024 sessions with 4,096 links each. A session that has detached its
+//! links keeps their places, so its [capacity](super::store::Store::capacity) counts. Each further session counts as a
+//! few links.
+//!
+//! That many links take gigabytes. So large tables also ask the relay whether its memory has room, step by step. The
+//! answer goes by the measured use, and the weights here only say when to ask.
 
-use super::store::MAX_LINKS;
-use crate::contract::Ceiling;
+use crate::contract::{Ceiling, Recorder, TableGrowth};
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct LinkRoom {
+    /// The fixed ceiling.
+    most_links: usize,
     sessions: usize,
     /// The capacity of all sessions.
+    capacity: usize,
     links: usize,
+    /// The estimated memory of all sessions and links, in bytes.
+    weight: usize,
+    /// The weight up to which it need not ask; `weight <= granted` and `MAX_UNASKED <= granted`.
+    granted: usize,
+}
+
+/// What the links of a session have taken from a [`LinkRoom`].
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct LinkShare {
+    pub(super) capacity: usize,
+    pub(super) links: usize,
+    /// The bytes of their names and addresses.
+    pub(super) text_len: usize,
 }
 
 impl LinkRoom {
-    /// Fails if the connection has no room for another session.
-    pub(super) fn add_session(&mut self) -> Result<(), Ceiling> {
-        self.sessions += 1;
-        self.check()
-    }
-
-    /// Fails if the connection has no room for a session to grow by so many links.
-    pub(super) fn add_links(&mut self, links: usize) -> Result<(), Ceiling> {
-        self.links += links;
-        self.check()
-    }
-
-    /// Frees the room of a session with this capacity.
-    pub(super) fn remove_session(&mut self, links: usize) {
-        self.sessions -= 1;
-        self.links -= links;
-    }
-
-    /// A failure ends the reading of frames, so nothing has to be undone.
-    fn check(&self) -> Result<(), Ceiling> {
-        let further_sessions = self.sessions.saturating_sub(INCLUDED_SESSIONS);
-        match self.links + further_sessions * LINKS_FOR_A_SESSION <= MAX_LINKS {
-            true => Ok(()),
-            false => Err(Ceiling::new("links", MAX_LINKS)),
+    pub(super) fn new(most_links: usize) -> Self {
+        Self {
+            most_links,
+            sessions: 0,
+            capacity: 0,
+            links: 0,
+            weight: 0,
+            granted: MAX_UNASKED,
         }
+    }
+
+    /// Fails if the connection has no room for another session. A failure ends the reading of frames, so nothing has to
+    /// be undone.
+    pub(super) fn add_session(&mut self, recorder: &Recorder<'_>) -> Result<(), Ceiling> {
+        self.sessions += 1;
+        self.check_fixed_ceiling()?;
+        let fits = self.add_weight(SESSION_BYTES, recorder);
+        fits.then_some(())
+            .ok_or(Ceiling::new("sessions", self.sessions - 1))
+    }
+
+    /// Fails if the connection has no room for further links.
+    pub(super) fn add_links(
+        &mut self,
+        added: LinkShare,
+        recorder: &Recorder<'_>,
+    ) -> Result<(), Ceiling> {
+        let ceiling = Ceiling::new("links", self.links);
+        self.capacity += added.capacity;
+        self.links += added.links;
+        self.check_fixed_ceiling()?;
+        self.add_weight(added.weight(), recorder)
+            .then_some(())
+            .ok_or(ceiling)
+    }
+
+    pub(super) fn remove_links(&mut self, removed: LinkShare) {
+        self.capacity -= removed.capacity;
+        self.links -= removed.links;
+        self.remove_weight(removed.weight());
+    }
+
+    /// Frees the room of a session with these links.
+    pub(super) fn remove_session(&mut self, links: LinkShare) {
+        self.sessions -= 1;
+        self.remove_links(links);
+        self.remove_weight(SESSION_BYTES);
+    }
+
+    fn check_fixed_ceiling(&self) -> Result<(), Ceiling> {
+        let further_sessions = self.sessions.saturating_sub(INCLUDED_SESSIONS);
+        match self.capacity + further_sessions * LINKS_FOR_A_SESSION <= self.most_links {
+            true => Ok(()),
+            false => Err(Ceiling::new("links", self.most_links)),
+        }
+    }
+
+    /// Returns whether the memory has room.
+    fn add_weight(&mut self, bytes: usize, recorder: &Recorder<'_>) -> bool {
+        self.weight += bytes;
+        if self.weight <= self.granted {
+            return true;
+        }
+
+        let further = self.step();
+        self.granted = self.weight + further;
+        recorder.has_room_for(TableGrowth {
+            held: self.weight,
+            further,
+        })
+    }
+
+    /// Other connections may use the freed memory, so tables that grow back ask again.
+    fn remove_weight(&mut self, bytes: usize) {
+        self.weight -= bytes;
+        self.granted = self
+            .granted
+            .min(self.weight + 2 * self.step())
+            .max(MAX_UNASKED);
+    }
+
+    /// It grows with the tables, so that of two connections the larger one finds no room first.
+    fn step(&self) -> usize {
+        self.weight / 64
+    }
+}
+
+impl LinkShare {
+    fn weight(self) -> usize {
+        self.capacity * PLACE_BYTES + self.links * LINK_BYTES + self.text_len
     }
 }
 
 const INCLUDED_SESSIONS: usize = 1_024;
-/// That is 16. A session with many links needs the memory of about ten more for itself.
-const LINKS_FOR_A_SESSION: usize = MAX_LINKS >> 18;
+/// A session with many links needs the memory of about ten more for itself.
+const LINKS_FOR_A_SESSION: usize = 16;
+
+/// A link with its two handles, and its place in its session's table.
+const LINK_BYTES: usize = 450;
+const PLACE_BYTES: usize = 16;
+const SESSION_BYTES: usize = 1_000;
+/// About 4,000 links. So few are never the reason that memory is short.
+const MAX_UNASKED: usize = 2 << 20;
 
 #[cfg(test)]
 mod tests {
+    use super::super::store::MAX_LINKS;
     use super::*;
 
     #[test]
     fn only_sessions_beyond_the_included_ones_take_room_from_links() {
-        let mut room = LinkRoom::default();
-        for _ in 0..INCLUDED_SESSIONS {
-            assert_eq!(room.add_session(), Ok(()));
-            assert_eq!(room.add_links(MAX_LINKS / INCLUDED_SESSIONS), Ok(()));
+        let mut room = LinkRoom::new(MAX_LINKS);
+        room.capacity = MAX_LINKS;
+        for (sessions, fits) in [(INCLUDED_SESSIONS, true), (INCLUDED_SESSIONS + 1, false)] {
+            room.sessions = sessions;
+            assert_eq!(room.check_fixed_ceiling().is_ok(), fits);
         }
-        assert!(room.add_session().is_err());
     }
 }

@@ -7,8 +7,10 @@ use slab::Slab;
 /// At most `MAX` values. A key is valid until its value is removed, and is then used again.
 ///
 /// Keys never come from the network, so indexing with an invalid one is a bug, and panics.
+///
+/// The values are boxed. Otherwise a full table would copy them all, and need twice their memory at once.
 #[derive(Debug)]
-pub(super) struct Store<T, const MAX: usize>(Slab<T>);
+pub(super) struct Store<T, const MAX: usize>(Slab<Box<T>>);
 
 /// The key of a [`Store`]. The keys of stores with different ceilings cannot be mixed up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,16 +37,16 @@ impl<T, const MAX: usize> Store<T, MAX> {
         }
         // Most stores never get a second value, so the first one gets no spare room.
         self.0.reserve_exact(self.next_growth());
-        Some(Key(self.0.insert(value)))
+        Some(Key(self.0.insert(Box::new(value))))
     }
 
     pub(super) fn remove(&mut self, key: Key<MAX>) -> T {
-        self.0.remove(key.0)
+        *self.0.remove(key.0)
     }
 
     /// The value of a key that may be outdated.
     pub(super) fn find(&self, key: Key<MAX>) -> Option<&T> {
-        self.0.get(key.0)
+        self.0.get(key.0).map(|value| &**value)
     }
 
     /// The value, if there is exactly one.
@@ -52,7 +54,7 @@ impl<T, const MAX: usize> Store<T, MAX> {
         (self.0.len() == 1).then(|| self.values().next())?
     }
 
-    /// The values for which it has taken memory. That doubles when it is full, and never shrinks.
+    /// The values for which it has a place. That doubles when it is full, and never shrinks.
     pub(super) fn capacity(&self) -> usize {
         self.0.capacity()
     }
@@ -70,15 +72,15 @@ impl<T, const MAX: usize> Store<T, MAX> {
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (Key<MAX>, &T)> {
-        self.0.iter().map(|(index, value)| (Key(index), value))
+        self.0.iter().map(|(index, value)| (Key(index), &**value))
     }
 
     pub(super) fn values(&self) -> impl Iterator<Item = &T> {
-        self.0.iter().map(|(_, value)| value)
+        self.0.iter().map(|(_, value)| &**value)
     }
 
     pub(super) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
-        self.0.iter_mut().map(|(_, value)| value)
+        self.0.iter_mut().map(|(_, value)| &mut **value)
     }
 }
 
@@ -106,5 +108,4 @@ impl<T, const MAX: usize> IndexMut<Key<MAX>> for Store<T, MAX> {
 pub(super) const MAX_SESSIONS: usize = 1 << 17;
 
 /// The most links of a connection, and so of a session. `room` counts them.
-/// The tests have a lower ceiling, because this one takes over a gigabyte.
-pub(super) const MAX_LINKS: usize = if cfg!(test) { 1 << 18 } else { 1 << 22 };
+pub(super) const MAX_LINKS: usize = 1 << 22;

@@ -225,6 +225,19 @@ impl Memory {
         Some(Room::new(limited.available(), used, connected))
     }
 
+    /// Whether a connection whose tables hold so many bytes may add further ones.
+    ///
+    /// They must not take the room of new clients. If they are a notable part of the limit, they must not make memory
+    /// short either. Smaller ones may grow in a shortage, because a large fleet can be short of memory all day.
+    pub(crate) fn has_room_for_tables(&self, held: usize, further: usize) -> bool {
+        let Some((limited, room)) = self.under_limit().zip(self.room(self.connected())) else {
+            return true;
+        };
+        let is_notable = held >= limited.available() / NOTABLE_PART;
+        let afterwards = Pressure::at(self.used_of(limited) + further, limited.available());
+        room.fits(further) && !(is_notable && afterwards > Pressure::None)
+    }
+
     pub(crate) fn reserve(&self, bytes: usize) -> Reservation {
         Reservation::new(&self.reserved, bytes)
     }
@@ -377,6 +390,8 @@ fn microseconds(duration: Duration) -> u64 {
 }
 
 const NO_LIMIT: usize = usize::MAX;
+/// Tables with less than this part of the limit are not the cause of a shortage.
+const NOTABLE_PART: usize = 8;
 /// By default, widening then takes at most an eighth of a memory limit.
 const WIDTH_DIVISOR: usize = 2;
 /// 10 GB/s is more than peers can send. A measurement is valid until they could have filled the rest of the limit.

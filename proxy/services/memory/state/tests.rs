@@ -132,3 +132,20 @@ fn a_chosen_budget_stays_under_any_limit() {
     memory.set_limit(Some(2 * LIMIT));
     assert_eq!(memory.budget().size(), 5_000);
 }
+
+#[tokio::test(start_paused = true)]
+async fn large_tables_stop_before_a_shortage_and_small_ones_before_new_clients_lack_room() {
+    let (memory, gauge) = TestGauge::memory();
+    for (used, held, has_room) in [
+        (68, 60, true),
+        (69, 60, false),
+        (69, 13, false),
+        (86, 12, true),
+        (88, 3, false),
+    ] {
+        gauge.set_and_wait(percent(used)).await;
+        let answer = memory.has_room_for_tables(percent(held), percent(1));
+        assert_eq!(answer, has_room, "{held} % in {used} %");
+    }
+    assert!(Memory::unlimited(None).has_room_for_tables(1 << 30, 1 << 30));
+}

@@ -23,17 +23,24 @@ impl AbandonedSessions {
         self.by_channel.insert((channel, number));
     }
 
+    pub(super) fn has(&self, channel: Channel) -> bool {
+        self.oldest_of(channel).is_some()
+    }
+
     /// Removes the oldest one of a channel.
     pub(super) fn take(&mut self, channel: Channel) -> Option<SessionKey> {
-        let mut its = self.by_channel.range((channel, 0)..=(channel, u64::MAX));
-        let &(_, number) = its.next()?;
-        self.remove(number)
+        self.remove(self.oldest_of(channel)?)
     }
 
     /// Removes the oldest one of any channel.
     pub(super) fn take_oldest(&mut self) -> Option<SessionKey> {
         let (&number, _) = self.by_age.first_key_value()?;
         self.remove(number)
+    }
+
+    fn oldest_of(&self, channel: Channel) -> Option<u64> {
+        let mut its = self.by_channel.range((channel, 0)..=(channel, u64::MAX));
+        its.next().map(|&(_, number)| number)
     }
 
     fn remove(&mut self, number: u64) -> Option<SessionKey> {

@@ -30,6 +30,10 @@ impl Connection {
             return 0;
         }
 
+        if self.is_doubtful(first.channel) {
+            return 0;
+        }
+
         if from == Side::Broker {
             // A job makes its link active.
             if self.shared.active_links.listed().is_some() {
@@ -130,8 +134,8 @@ impl Connection {
         self.guard.control(from, len, ceiling, recorder)?;
         if from == Side::Broker {
             self.note_other_addresses(&body);
-            if body.descriptor == Descriptor::Attach {
-                self.correct_answer(header.channel, recorder);
+            if self.is_doubtful(header.channel) {
+                self.check_answer(&body, input, recorder);
             }
             if matches!(body.descriptor, Descriptor::Detach | Descriptor::End) {
                 self.shared.lost_after_detach = 0;
@@ -162,7 +166,8 @@ impl Connection {
                 return Err(Halt::drop(len));
             }
             (Descriptor::Attach, Some(at)) => {
-                let next = self.with_session(at, |session, cx| session.attach(from, &body, cx));
+                let next =
+                    self.with_session(at, |session, cx| session.attach(from, &body, cx, recorder));
                 if from == Side::Broker
                     && let Some(limit) = broker_limit::advertised(&body, &self.sessions[at])
                 {
@@ -249,6 +254,9 @@ impl Connection {
         recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         self.record_delivery_kind(from, transfer);
+        if self.is_doubtful(header.channel) {
+            self.check_answer_by_transfer(header.channel, recorder);
+        }
         let incoming = &IncomingTransfer {
             from,
             header,

@@ -9,6 +9,7 @@ mod context;
 mod ending;
 mod frames;
 mod handshake;
+mod ignored;
 mod paced;
 mod sessions;
 
@@ -20,6 +21,7 @@ use parsers::amqp10::{Channel, encode};
 use self::abandoned::AbandonedSessions;
 pub(super) use self::context::Context;
 use self::handshake::HandshakeChoices;
+pub(super) use self::ignored::DoubtfulAnswer;
 use super::active_links::ActiveLinks;
 use super::dynamic_nodes::DynamicNodes;
 use super::late::ClosedSenders;
@@ -31,7 +33,7 @@ use super::session::Session;
 use super::store::{MAX_SESSIONS, SessionKey, Store};
 use super::transactions::FailedTransactions;
 use super::{FollowUp, Halt};
-use crate::contract::{Ending, Meter, PerSide, Reason, Recorder, Side, SocketFacts, Step};
+use crate::contract::{Ending, Meter, PerSide, Reason, Recorder, SIDES, Side, SocketFacts, Step};
 use crate::guard::{Grammar, Guard};
 use crate::policy::AddressSyntax;
 use crate::protocols::Opening;
@@ -58,7 +60,7 @@ pub(super) struct Connection {
 }
 
 /// The state that all sessions of a connection share.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Shared {
     /// A refusal that closes the connection after the end of the message.
     pending_close: Option<PendingClose>,
@@ -132,6 +134,25 @@ enum Layer {
     Opaque,
 }
 
+impl Shared {
+    fn new(most_links: usize) -> Self {
+        Self {
+            pending_close: None,
+            advertised: None,
+            unsettles: false,
+            unsettled: 0,
+            presettled: PresettledState::default(),
+            transactions: FailedTransactions::default(),
+            reports: Reports::default(),
+            lost_after_detach: 0,
+            closed_senders: ClosedSenders::default(),
+            room: LinkRoom::new(most_links),
+            dynamic_nodes: DynamicNodes::new(most_links),
+            active_links: ActiveLinks::default(),
+        }
+    }
+}
+
 impl Peer {
     /// Sends it a close, unless it has been sent one.
     fn close(&mut self, close: &[u8]) {
@@ -154,7 +175,7 @@ impl Peer {
 }
 
 impl Connection {
-    pub(super) fn new(opening: &Opening<'_>, sockets: SocketFacts) -> Self {
+    pub(super) fn new(opening: &Opening<'_>, sockets: SocketFacts, most_links: usize) -> Self {
         let mut guard = Guard::new(opening, sockets, GRAMMAR);
         if let Some(name) = opening.server_name {
             guard.names_mut().set_vhost(name);
@@ -164,7 +185,7 @@ impl Connection {
             sides: PerSide::default(),
             sessions: Store::default(),
             sessions_begun: 0,
-            shared: Shared::default(),
+            shared: Shared::new(most_links),
             negotiation: HandshakeChoices::default(),
             ending: None,
             client_has_left: false,
@@ -193,6 +214,23 @@ impl Connection {
             self.too_many(ceiling);
         }
         result
+    }
+
+    /// Frees the tables of a connection that is forwarded unread. They may be the reason for that.
+    #[cold]
+    fn forget_sessions(&mut self) {
+        // The action after a decision may still name a session.
+        if SIDES
+            .iter()
+            .all(|side| self.sides.of(*side).stream.decision.is_none())
+        {
+            self.sessions = Store::default();
+            for side in SIDES {
+                let peer = self.sides.of_mut(side);
+                peer.channels.clear();
+                peer.abandoned = None;
+            }
+        }
     }
 
     /// Whether there is new credit to send after all frames of a side have been read.
@@ -359,6 +397,8 @@ impl FrameHandler for Connection {
     fn after_step(&mut self, meter: &mut Meter) {
         if self.shared.unsettles {
             self.shared.presettled.count(self.shared.unsettled, meter);
+        } else if self.guard.is_unread() && !self.sessions.is_empty() {
+            self.forget_sessions();
         }
     }
 

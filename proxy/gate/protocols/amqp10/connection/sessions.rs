@@ -45,26 +45,15 @@ impl Connection {
 
         let at = match begin.remote_channel {
             Some(theirs) => self.take_unanswered(from.other(), theirs),
-            None => Some(self.add_session()?),
+            None => {
+                let at = self.add_session(recorder)?;
+                self.sessions[at].may_be_ignored = self.may_ignore_begin(channel);
+                Some(at)
+            }
         };
         let at = at.ok_or_else(|| unexpected(&body.header))?;
         self.join(from, channel, at, &begin);
         Ok(())
-    }
-
-    /// Checks an attach of the broker against the session that its begin was taken to answer.
-    ///
-    /// An abandoned session that never had a link gets no attach. So the broker has ignored that session's begin, and
-    /// has answered a later one.
-    pub(super) fn correct_answer(&mut self, channel: Channel, recorder: &mut Recorder<'_>) {
-        while let Some(at) = self.session_of(Side::Broker, channel)
-            && let Some(begin) = self.sessions[at].take_doubtful_answer()
-            && let Some(theirs) = begin.remote_channel
-            && let Some(later) = self.take_unanswered(Side::Client, theirs)
-        {
-            self.end_session(Side::Broker, channel, recorder);
-            self.join(Side::Broker, channel, later, &begin);
-        }
     }
 
     /// Records the end of a side, and frees the session if both sides have ended it.
@@ -80,7 +69,7 @@ impl Connection {
 
         if self.with_session(at, |session, cx| session.end(from, cx, recorder)) {
             let session = self.sessions.remove(at);
-            self.shared.room.remove_session(session.link_capacity());
+            self.shared.room.remove_session(session.link_share());
             self.shared.unsettled -= session.unsettled();
         } else if !self.sessions[at].has_begun(from.other()) {
             let abandoned = &mut self.sides.of_mut(from).abandoned;
@@ -97,7 +86,7 @@ impl Connection {
     }
 
     /// The oldest session that a side has begun on a channel, and the other side has not. The caller answers it.
-    fn take_unanswered(&mut self, side: Side, channel: Channel) -> Option<SessionKey> {
+    pub(super) fn take_unanswered(&mut self, side: Side, channel: Channel) -> Option<SessionKey> {
         let current = self.session_of(side, channel);
         let current = current.filter(|at| !self.sessions[*at].has_begun(side.other()));
         let Some(abandoned) = &mut self.sides.of_mut(side).abandoned else {
@@ -108,9 +97,9 @@ impl Connection {
         (abandoned.take(channel).or(current)).or_else(|| abandoned.take_oldest())
     }
 
-    fn add_session(&mut self) -> Result<SessionKey, Halt> {
+    fn add_session(&mut self, recorder: &Recorder<'_>) -> Result<SessionKey, Halt> {
         self.sessions_begun += 1;
-        let added = self.shared.room.add_session().and_then(|()| {
+        let added = self.shared.room.add_session(recorder).and_then(|()| {
             let key = self.sessions.insert(Session::new(self.sessions_begun));
             key.ok_or(Ceiling::new("sessions", MAX_SESSIONS))
         });
@@ -118,7 +107,7 @@ impl Connection {
     }
 
     /// Gives a session the channel and the begin of a side.
-    fn join(&mut self, side: Side, channel: Channel, at: SessionKey, begin: &Begin) {
+    pub(super) fn join(&mut self, side: Side, channel: Channel, at: SessionKey, begin: &Begin) {
         self.sides.of_mut(side).channels.insert(channel, at);
         self.with_session(at, |session, cx| session.begin(side, channel, begin, cx));
     }

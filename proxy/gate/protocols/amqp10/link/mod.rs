@@ -13,8 +13,9 @@ use self::limit::{LinkLimit, link_limit, named_address, named_limit};
 use super::credit::LinkCredit;
 use super::delivery::Delivery;
 use super::refuse::Cause;
+use super::room::LinkShare;
 use super::session::Request;
-use crate::contract::{BrokerLimit, LimitSign, Limits, PerSide, SIDES, Side};
+use crate::contract::{BrokerLimit, LimitSign, Limits, PerSide, Side};
 use crate::hash::hash_of;
 use crate::text::cut;
 
@@ -29,8 +30,12 @@ pub(super) struct Link {
     handles: PerSide<Option<Handle>>,
     /// Whether each side has ever attached it.
     attached: PerSide<bool>,
-    /// The attach with which a side has asked for it.
-    request: Option<Request>,
+    /// The side that has attached it first.
+    initiator: Side,
+    /// The number of that attach among the session's unanswered ones; 0 if it was never one of them.
+    number: u64,
+    /// The bytes of its name and its address in that attach.
+    text_len: u32,
     /// Whether a side has closed it, so that it cannot be resumed.
     is_closed: bool,
     /// The address of its messages, if it is known.
@@ -65,9 +70,9 @@ enum LinkState {
     Attached,
     /// The receiver has an incomplete delivery, because it left or because the connection is about to be
     /// closed. All further frames are dropped.
-    Left(Cause),
+    Left(Box<Cause>),
     /// sizegate has detached the link on both sides, for this reason. All further frames are dropped.
-    Detached(Cause),
+    Detached(Box<Cause>),
 }
 
 /// Whether a shutdown has taken the broker's credit back.
@@ -81,12 +86,17 @@ enum Stop {
 impl Link {
     /// A link that `side` has attached.
     pub(super) fn new(side: Side, attach: &Attach<'_>) -> Self {
+        let address = terminus(sender(side, attach.role), attach)
+            .address()
+            .unwrap_or_default();
         Self {
             name: attach.name.into(),
             sender: sender(side, attach.role),
             handles: PerSide::default(),
             attached: PerSide::default(),
-            request: None,
+            initiator: side,
+            number: 0,
+            text_len: u32::try_from(attach.name.len() + address.len()).unwrap_or(u32::MAX),
             is_closed: false,
             address: None,
             is_named_by_broker: false,
@@ -126,10 +136,7 @@ impl Link {
         }
         // The receiver decides. Before its attach, the sender's value is used.
         self.second = attach.rcv_settle_mode == ReceiverSettleMode::Second;
-        let terminus = match self.sender {
-            Side::Client => &attach.target,
-            Side::Broker => &attach.source,
-        };
+        let terminus = terminus(self.sender, attach);
         self.is_dynamic |= matches!(terminus, Terminus::Node { dynamic: true, .. });
         // The client names the node. Only if the broker creates the node, the broker names it in its
         // answer.
@@ -137,6 +144,15 @@ impl Link {
             self.is_named_by_broker = side == Side::Broker;
             self.address = named_address(terminus).map(Into::into);
             self.limit = link_limit(self.sender, terminus, limits);
+        }
+    }
+
+    /// Records an answer that may be meant for an earlier link, so its node must not set the limit.
+    pub(super) fn inherit(&mut self, answer: &Attach<'_>, limits: Option<&Limits>) {
+        let own = (self.address.clone(), self.limit.clone());
+        self.attach(Side::Broker, answer, limits);
+        if self.sender == Side::Client {
+            (self.address, self.limit) = own;
         }
     }
 
@@ -164,18 +180,39 @@ impl Link {
         self.sender == sender(side, attach.role) && *self.name == *attach.name
     }
 
-    pub(super) fn request(&self) -> Option<Request> {
-        self.request
+    /// Whether only one side has attached it.
+    pub(super) fn awaits_attach(&self) -> bool {
+        !(self.attached.client && self.attached.broker)
     }
 
-    pub(super) fn set_request(&mut self, request: Request) {
-        self.request = Some(request);
+    /// The [`attach_hash`] of the answer to its first attach.
+    pub(super) fn answer_hash(&self) -> u64 {
+        hash_of((self.initiator.other(), self.sender, &*self.name))
     }
 
-    /// The [`attach_hash`] of the answer that it awaits; none once both sides have attached it.
-    pub(super) fn awaited_attach(&self) -> Option<u64> {
-        let side = SIDES.into_iter().find(|side| !self.attached.of(*side))?;
-        Some(hash_of((side, self.sender, &*self.name)))
+    /// Its first attach.
+    pub(super) fn request(&self) -> Request {
+        Request {
+            answer: self.answer_hash(),
+            number: self.number,
+        }
+    }
+
+    pub(super) fn set_number(&mut self, number: u64) {
+        self.number = number;
+    }
+
+    pub(super) fn text_len(&self) -> usize {
+        self.text_len as usize
+    }
+
+    /// What it takes from the connection's room.
+    pub(super) fn share(&self) -> LinkShare {
+        LinkShare {
+            capacity: 0,
+            links: 1,
+            text_len: self.text_len(),
+        }
     }
 
     /// The max-message-size to advertise to its sender, if that is less than the receiver's.
@@ -223,7 +260,7 @@ impl Link {
     /// Records that sizegate closes the link on both sides.
     pub(super) fn close_for(&mut self, cause: Cause) {
         self.is_closed = true;
-        self.state = LinkState::Detached(cause);
+        self.state = LinkState::Detached(Box::new(cause));
     }
 
     /// Why sizegate has closed it.
@@ -380,6 +417,14 @@ impl Link {
 /// A hash of the side, and of all that [`Link::is_answered_by`] compares.
 pub(super) fn attach_hash(side: Side, attach: &Attach<'_>) -> u64 {
     hash_of((side, sender(side, attach.role), attach.name))
+}
+
+/// The broker's end of a link with this sender.
+fn terminus<'a>(sender: Side, attach: &'a Attach<'a>) -> &'a Terminus<'a> {
+    match sender {
+        Side::Client => &attach.target,
+        Side::Broker => &attach.source,
+    }
 }
 
 /// The sender of a link that `side` has attached in this role.

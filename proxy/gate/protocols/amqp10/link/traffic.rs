@@ -162,7 +162,7 @@ impl Link {
         let delivery = self.current.take()?;
         let cause = delivery.final_cause()?;
         if delivery.received_id().is_some() {
-            self.state = LinkState::Left(cause.clone());
+            self.state = LinkState::Left(Box::new(cause.clone()));
         }
         Some((delivery, cause))
     }
@@ -233,6 +233,16 @@ impl Link {
         })
     }
 
+    /// The further deliveries that its receiver allows.
+    pub(in super::super) fn remaining_credit(&self) -> u32 {
+        self.credit.remaining()
+    }
+
+    /// Whether the client has sent on it, and has detached it.
+    pub(in super::super) fn is_closed_sender(&self) -> bool {
+        self.sender == Side::Client && self.attached.client && self.handles.client.is_none()
+    }
+
     /// Whether its receiver allows no further delivery.
     pub(in super::super) fn is_out_of_credit(&self) -> bool {
         self.credit.is_used_up()
@@ -251,6 +261,11 @@ impl Link {
     /// Counts pre-settled deliveries that need no outcome any more.
     pub(in super::super) fn settle(&mut self, deliveries: u64) {
         self.credit.settle(deliveries);
+    }
+
+    /// Whether a pre-settled delivery of it has no outcome.
+    pub(in super::super) fn has_unsettled(&self) -> bool {
+        self.credit.unsettled() > 0
     }
 
     /// The number of pre-settled deliveries whose outcomes can still arrive.

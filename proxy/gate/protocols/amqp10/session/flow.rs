@@ -63,6 +63,9 @@ impl Session {
             let of_link = match self.key(from, handle) {
                 Some(key) if !hides_link && self.links[key].drops_for().is_none() => {
                     let of_link = self.links[key].flow(from, &flow, properties);
+                    if self.links[key].is_closed_sender() {
+                        self.credit_after_close = self.links[key].remaining_credit();
+                    }
                     if self.links[key].is_stuck_after(from, &flow) {
                         self.restore_credit(key, cx);
                     } else if from == Side::Client {

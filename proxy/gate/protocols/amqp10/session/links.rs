@@ -6,6 +6,7 @@ use super::super::connection::Context;
 use super::super::link::{Link, attach_hash};
 use super::super::refuse::{Cause, OwnFrame};
 use super::super::rewrite::patched;
+use super::super::room::LinkShare;
 use super::super::store::LinkKey;
 use super::super::{Halt, unexpected};
 use super::unanswered::Answered;
@@ -19,6 +20,7 @@ impl Session {
         from: Side,
         body: &Performative<'_>,
         cx: &mut Context<'_>,
+        recorder: &Recorder<'_>,
     ) -> Result<usize, Halt> {
         let attach = body.attach()?;
         let len = body.header.frame_len();
@@ -27,20 +29,27 @@ impl Session {
             return Err(unexpected(&body.header));
         }
 
-        let key = self.link_for(from, &attach, cx)?;
+        let key = self.link_for(from, &attach, cx, recorder)?;
         self.retired.of_mut(from).remove(&handle);
         self.handles.of_mut(from).insert(handle, key);
         let link = &mut self.links[key];
-        link.attach(from, &attach, cx.guard.limits());
-        if let Some(awaited) = link.awaited_attach() {
+        match from == Side::Broker && self.unanswered.contains(link.request()) {
+            true => link.inherit(&attach, cx.guard.limits()),
+            false => link.attach(from, &attach, cx.guard.limits()),
+        }
+        if link.awaits_attach() {
             // rhea attaches a link again when the answer to its closed one arrives, takes the next answer for a request,
             // and answers that without a target. Directly, its late transfer has ended the session by then.
             let has_no_target = attach.role == Role::Sender && attach.target == Terminus::Null;
-            if from == Side::Client && has_no_target && self.has_dropped_late {
+            if from == Side::Client
+                && has_no_target
+                && self.has_dropped_late
+                && cx.shared.closed_senders.has_name_of(link)
+            {
                 link.close_for(Cause::too_late());
                 return Err(Halt::drop(len));
             }
-            link.set_request(self.unanswered.add(awaited, key));
+            link.set_number(self.unanswered.add(link.answer_hash(), key));
         }
         if cx.guard.job_supply.is_watched() {
             cx.shared.dynamic_nodes.learn(link);
@@ -93,6 +102,7 @@ impl Session {
         from: Side,
         attach: &Attach<'_>,
         cx: &mut Context<'_>,
+        recorder: &Recorder<'_>,
     ) -> Result<LinkKey, Halt> {
         let link = match self.unanswered.answer(attach_hash(from, attach)) {
             // Two names can have the same hash.
@@ -107,7 +117,11 @@ impl Session {
             Some(Answered::Link(_)) | None => Link::new(from, attach),
         };
 
-        let growth = cx.shared.room.add_links(self.links.next_growth());
+        let share = LinkShare {
+            capacity: self.links.next_growth(),
+            ..link.share()
+        };
+        let growth = cx.shared.room.add_links(share, recorder);
         growth.map_err(|ceiling| cx.too_many(ceiling))?;
         let key = self.links.insert(link);
         Ok(key.expect("a session has no more links than its connection"))
@@ -144,9 +158,7 @@ impl Session {
                 let closed = &mut cx.shared.closed_senders;
                 closed.add(body.header.channel, detach.handle, link);
             }
-            if let Some(request) = link.request() {
-                self.unanswered.give_up(request);
-            }
+            self.unanswered.give_up(link.request());
         }
 
         let unfinished = link.detach(from, &detach).map(|delivery| delivery.id());
@@ -155,9 +167,8 @@ impl Session {
         let address = cause.as_ref().and(link.address()).map(Box::from);
         if link.is_gone() {
             let link = self.links.remove(key);
-            if let Some(request) = link.request() {
-                self.unanswered.remove(request);
-            }
+            cx.shared.room.remove_links(link.share());
+            self.unanswered.remove(link.request());
             let deliveries = self.deliveries.of_mut(sender);
             deliveries.lose(key, &link, recorder);
             match &mut deliveries.translator {

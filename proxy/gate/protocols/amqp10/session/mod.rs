@@ -10,16 +10,17 @@ mod unanswered;
 
 use std::collections::BTreeMap;
 
-use parsers::amqp10::{Begin, Channel, Handle};
+use parsers::amqp10::{Attach, Begin, Channel, Handle};
 
 #[cfg(test)]
 pub(super) use self::unanswered::MAX_GIVEN_UP;
 pub(super) use self::unanswered::Request;
 use self::unanswered::UnansweredLinks;
-use super::connection::Context;
-use super::link::Link;
+use super::connection::{Context, DoubtfulAnswer};
+use super::link::{Link, attach_hash};
 use super::presettled::{Unsettled, note};
 use super::refuse::{Cause, OwnFrame};
+use super::room::LinkShare;
 use super::store::{LinkKey, MAX_LINKS, Store};
 use super::translate::Translator;
 use super::windows::Window;
@@ -53,8 +54,12 @@ pub(super) struct Session {
     ended_for: Option<Cause>,
     /// Whether a transfer was dropped that had followed the client's own detach.
     has_dropped_late: bool,
-    /// The broker's begin, if it has arrived after the client's end and no link can show that it is meant for this session.
-    doubtful_answer: Option<Box<Begin>>,
+    /// The credit in the broker's latest flow for a sender that the client had closed.
+    credit_after_close: u32,
+    /// Whether the client began it at a time when the broker may ignore that.
+    pub(super) may_be_ignored: bool,
+    /// The broker's answer, if that has arrived after the client's end and may be meant for a later session.
+    pub(super) doubtful_answer: Option<Box<DoubtfulAnswer>>,
 }
 
 /// What remains of a link that sizegate has detached.
@@ -98,8 +103,12 @@ impl Session {
         begin: &Begin,
         cx: &mut Context<'_>,
     ) {
-        if side == Side::Broker && self.is_ended(Side::Client) && self.links.capacity() == 0 {
-            self.doubtful_answer = Some(Box::new(*begin));
+        if side == Side::Broker && self.is_ended(Side::Client) {
+            self.doubtful_answer = Some(Box::new(DoubtfulAnswer::new(*begin)));
+            if self.may_be_ignored {
+                // A later session would take these refusals for its own.
+                self.waiting.broker.clear();
+            }
         }
 
         *self.channels.of_mut(side) = Some(channel);
@@ -132,15 +141,15 @@ impl Session {
         if !self.is_ended(side.other()) {
             return false;
         }
-        for (key, link) in self.links.iter() {
-            self.deliveries.client.lose(key, link, recorder);
+        for lost in self.deliveries.client.unsettled.remove_all() {
+            note(recorder, &lost, self.links[lost.link].address());
         }
         true
     }
 
-    /// The broker's begin, if that may be meant for a later session.
-    pub(super) fn take_doubtful_answer(&mut self) -> Option<Box<Begin>> {
-        self.doubtful_answer.take()
+    /// Whether this attach of the broker may be the answer to one of its own.
+    pub(super) fn awaits(&self, attach: &Attach<'_>) -> bool {
+        self.unanswered.awaits(attach_hash(Side::Broker, attach))
     }
 
     /// Applies new limits to its links.
@@ -150,9 +159,13 @@ impl Session {
         }
     }
 
-    /// The links for which it has taken memory.
-    pub(super) fn link_capacity(&self) -> usize {
-        self.links.capacity()
+    /// What its links have taken from the connection's room.
+    pub(super) fn link_share(&self) -> LinkShare {
+        LinkShare {
+            capacity: self.links.capacity(),
+            links: self.links.values().count(),
+            text_len: self.links.values().map(Link::text_len).sum(),
+        }
     }
 
     /// Whether a side has begun the session.
@@ -226,6 +239,10 @@ impl Deliveries {
 
     /// Records the pre-settled deliveries of a link as lost: the broker will send no more outcomes.
     fn lose(&mut self, key: LinkKey, link: &Link, recorder: &mut Recorder<'_>) {
+        // The search reads the deliveries of all links.
+        if !link.has_unsettled() {
+            return;
+        }
         for lost in self.unsettled.remove_link(key) {
             note(recorder, &lost, link.address());
         }

@@ -94,7 +94,7 @@ impl Session {
     }
 
     /// Ends the session on both sides, as RabbitMQ does. The broker keeps the client's unsettled deliveries.
-    fn end_both(&mut self, cause: Cause, cx: &mut Context<'_>) {
+    pub(super) fn end_both(&mut self, cause: Cause, cx: &mut Context<'_>) {
         for side in [Side::Client, Side::Broker] {
             self.send(side, OwnFrame::End(cause.clone()), cx);
         }

@@ -100,7 +100,10 @@ impl Session {
             self.send(Side::Client, rejection, cx);
         }
 
-        self.keep_window_open(Side::Client, cx);
+        match late.uses_credit_up(self.credit_after_close) {
+            true => self.end_both(Cause::too_late(), cx),
+            false => self.keep_window_open(Side::Client, cx),
+        }
         Halt::drop(incoming.len())
     }
 

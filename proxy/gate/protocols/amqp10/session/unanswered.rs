@@ -23,15 +23,16 @@ pub(super) struct UnansweredLinks {
     links: BTreeMap<Request, LinkKey>,
     /// The attaches that were given up, each with the link that inherits its answer. At most [`MAX_GIVEN_UP`].
     given_up: Vec<(Request, Option<LinkKey>)>,
-    next_number: u64,
+    latest_number: u64,
 }
 
 /// An attach that awaits its answer. Those with the same answer are ordered by age.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in super::super) struct Request {
     /// A hash of the answer.
-    answer: u64,
-    number: u64,
+    pub(in super::super) answer: u64,
+    /// From 1, so that 0 names no attach.
+    pub(in super::super) number: u64,
 }
 
 /// What an attach answers.
@@ -43,19 +44,29 @@ pub(super) enum Answered {
 }
 
 impl UnansweredLinks {
-    /// Adds the attach of a new link, which awaits an answer with this hash.
-    pub(super) fn add(&mut self, answer: u64, link: LinkKey) -> Request {
+    /// Adds the attach of a new link, which awaits an answer with this hash. Returns its number.
+    pub(super) fn add(&mut self, answer: u64, link: LinkKey) -> u64 {
         for (earlier, heir) in &mut self.given_up {
             if earlier.answer == answer {
                 heir.get_or_insert(link);
             }
         }
 
-        let number = self.next_number;
-        self.next_number += 1;
-        let request = Request { answer, number };
-        self.links.insert(request, link);
-        request
+        self.latest_number += 1;
+        let number = self.latest_number;
+        self.links.insert(Request { answer, number }, link);
+        number
+    }
+
+    pub(super) fn contains(&self, request: Request) -> bool {
+        self.links.contains_key(&request)
+    }
+
+    /// Whether an attach awaits an answer with this hash.
+    pub(super) fn awaits(&self, answer: u64) -> bool {
+        let [first, last] = [0, u64::MAX].map(|number| Request { answer, number });
+        self.links.range(first..=last).next().is_some()
+            || self.given_up.iter().any(|(it, _)| it.answer == answer)
     }
 
     /// Removes the oldest attach that awaits an answer with this hash.

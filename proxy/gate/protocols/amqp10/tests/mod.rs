@@ -8,7 +8,9 @@ mod translate;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
+use super::connection::Connection;
 use super::presettled::{DROPPED, PresettledOutcome, RESTORED, UNSETTLED};
+use super::store::MAX_LINKS;
 use super::{METRICS, Presettled};
 use crate::contract::Side;
 use crate::internal::{ClientRules, PolicyOptions, build_policy};
@@ -61,6 +63,7 @@ struct Terms {
     advertise: Advertise,
     max_control_size: u64,
     presettled: Presettled,
+    most_links: usize,
 }
 
 impl Terms {
@@ -73,6 +76,7 @@ impl Terms {
         advertise: Advertise::Nothing,
         max_control_size: 128 * 1024,
         presettled: Presettled::Forward,
+        most_links: MAX_LINKS,
     };
     const DRY_RUN: Self = Self {
         mode: Mode::DryRun,
@@ -131,7 +135,8 @@ impl Terms {
             server_name,
             subject,
         };
-        Harness::new(Box::new(super::open(&opening, Default::default())))
+        let gate = Connection::new(&opening, Default::default(), self.most_links);
+        Harness::new(Box::new(gate))
     }
 
     /// Whether pre-settled deliveries are sent to the broker unsettled.

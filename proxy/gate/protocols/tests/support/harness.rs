@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use self::transcript::Transcript;
 use super::{
     Ending, GateEvent, Hints, JudgedMessage, LoginOutcome, LoginReport, Meter, Notice, Observer,
-    Recorder, Refusal, RelayGate, Report, Side, Step,
+    Recorder, Refusal, RelayGate, Report, Side, Step, TableGrowth,
 };
 
 /// A gate between two streams in memory.
@@ -35,6 +35,8 @@ pub(crate) struct Harness {
 #[derive(Default)]
 struct RefusalLog {
     hints: Vec<Hints>,
+    /// The most bytes that the tables of the gate may take.
+    room: Option<usize>,
 }
 
 impl Observer for RefusalLog {
@@ -46,6 +48,11 @@ impl Observer for RefusalLog {
     fn over_limit(&mut self, refusal: Refusal, hints: Hints, meter: &mut Meter) {
         self.hints.push(hints);
         meter.reports.push(Report::Refused(refusal));
+    }
+
+    fn has_room_for(&self, growth: TableGrowth) -> bool {
+        self.room
+            .is_none_or(|room| growth.held + growth.further <= room)
     }
 }
 
@@ -109,6 +116,11 @@ impl Harness {
     pub(crate) fn login_outcome(&mut self) -> Option<LoginOutcome> {
         while self.take_notice().is_some() {}
         self.login.map(|login| login.outcome)
+    }
+
+    /// Allows the tables of the gate so many bytes.
+    pub(crate) fn set_room(&mut self, bytes: usize) {
+        self.log.room = Some(bytes);
     }
 
     /// The hints of each refusal so far.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 pub(crate) use self::harness::Harness;
 use crate::contract::{
     Ending, Escalation, GateEvent, Hints, LoginOutcome, LoginReport, Meter, Notice, Recorder,
-    Refusal, RelayGate, Report, ShutdownCommand, Side, SocketFacts, Step,
+    Refusal, RelayGate, Report, ShutdownCommand, Side, SocketFacts, Step, TableGrowth,
 };
 use crate::internal::{
     ALL_PROTOCOLS, AmqpSize, ClientRule, ClientRules, JudgedMessage, Observer, PolicyOptions,

@@ -117,6 +117,19 @@ impl Unsettled {
         settlements.settled
     }
 
+    /// Removes the deliveries of all links, which are lost. Those of one link are adjacent in the result.
+    pub(in super::super::super) fn remove_all(&mut self) -> Vec<Settled> {
+        let mut runs = Vec::from_iter(std::mem::take(&mut self.runs));
+        runs.sort_by_key(|(_, run)| run.link);
+        self.deliveries = 0;
+
+        let mut settlements = Settlements::default();
+        for (from, run) in runs {
+            settlements.add(&run, PresettledOutcome::Lost, run.last - from + 1);
+        }
+        settlements.settled
+    }
+
     /// Applies a disposition from the broker.
     ///
     /// The work depends on the number of runs, not on the size of the range.

@@ -6,7 +6,10 @@ use crate::contract::Side::{Broker, Client};
 use crate::protocols::Advertise;
 use crate::protocols::amqp10::dynamic_nodes::DynamicNodes;
 use crate::protocols::amqp10::link::Link;
-use crate::protocols::amqp10::store::{MAX_LINKS, MAX_SESSIONS};
+use crate::protocols::amqp10::store::MAX_SESSIONS;
+
+/// The ceiling in these tests, because the real one takes gigabytes.
+const MAX_LINKS: usize = 1 << 10;
 
 #[test]
 fn an_attach_without_room_for_the_limit_is_unchanged_and_advertises_nothing() {
@@ -119,7 +122,7 @@ fn the_last_of_65536_links_has_its_limit_whatever_the_order_of_the_answers() {
     raw.assert_detached(last);
 }
 
-/// A session keeps the memory of its detached links until it ends.
+/// A session keeps the places of its detached links until it ends.
 #[test]
 fn the_links_of_all_sessions_share_one_ceiling_until_their_session_ends() {
     let fill = |raw: &mut Raw, channel| {
@@ -131,7 +134,11 @@ fn the_links_of_all_sessions_share_one_ceiling_until_their_session_ends() {
         let detaches = handles.flat_map(|it| detach(channel, it));
         raw.passes(Client, &Vec::from_iter(attaches.chain(detaches)));
     };
-    let mut raw = Raw::begun(Terms::USUAL.open(), Start::USUAL, None);
+    let terms = Terms {
+        most_links: MAX_LINKS,
+        ..Terms::USUAL
+    };
+    let mut raw = Raw::begun(terms.open(), Start::USUAL, None);
     let (ended, theirs) = (Channel(10), Channel(20));
     fill(&mut raw, ended);
     raw.passes(
@@ -151,6 +158,76 @@ fn the_links_of_all_sessions_share_one_ceiling_until_their_session_ends() {
     assert_eq!(exceeded, Some(Ceiling::new("links", MAX_LINKS)));
 }
 
+/// Lets the client attach links with names of this length, until the gate stops reading. Returns their number.
+fn leak(raw: &mut Raw, name_len: usize) -> usize {
+    let name = "n".repeat(name_len);
+    let mut handles = (100..100_000).map(Handle);
+    let is_last = |handle| {
+        raw.sends(Client, &attach(CLIENT, &link(&name, handle, Role::Sender)));
+        raw.gate.gate.info().exceeded.is_some()
+    };
+    handles.position(is_last).unwrap_or(usize::MAX)
+}
+
+#[test]
+fn links_may_grow_as_far_as_the_memory_has_room_and_few_always_fit() {
+    for (room, name_len, expected) in [
+        (0, 1, 4_000..5_000),
+        (10 << 20, 1, 20_000..23_000),
+        (10 << 20, 150, 12_000..14_000),
+    ] {
+        let mut raw = Raw::begun(Terms::USUAL.open(), Start::USUAL, None);
+        raw.gate.set_room(room);
+        let links = leak(&mut raw, name_len);
+        assert!(expected.contains(&links), "{links} of {name_len} in {room}");
+        assert_eq!(
+            raw.gate.gate.info().exceeded,
+            Some(Ceiling::new("links", links))
+        );
+        assert!(raw.received(Broker).ends_with(&close()));
+    }
+}
+
+#[test]
+fn links_that_come_and_go_need_no_further_room() {
+    let mut raw = Raw::begun(Terms::USUAL.open(), Start::USUAL, None);
+    let links = Vec::from_iter((0..10_000).map(|it| link("l", Handle(it), Role::Sender)));
+    links.iter().for_each(|it| raw.attach(it));
+
+    raw.gate.set_room(0);
+    for link in &links {
+        raw.passes(Client, &detach(CLIENT, link.handle));
+        raw.passes(Broker, &detach(BROKER, at_broker(link.handle)));
+        raw.attach(link);
+    }
+}
+
+#[test]
+fn sessions_need_room_too() {
+    let mut raw = Raw::begun(Terms::USUAL.open(), Start::USUAL, None);
+    raw.gate.set_room(0);
+    let begins = (10..5_000).flat_map(|it| begin(Channel(it), None, 1));
+    raw.sends(Client, &Vec::from_iter(begins));
+    assert_eq!(
+        raw.gate.gate.info().exceeded.map(|it| it.name),
+        Some("sessions")
+    );
+}
+
+#[test]
+fn a_dry_run_frees_links_without_room_and_forwards_all_frames() {
+    let mut raw = Raw::start(Terms::DRY_RUN);
+    raw.passes(Client, &transfer(more(first(0)), 10));
+    assert!(raw.gate.gate.consumer_status().is_within_message);
+
+    raw.gate.set_room(0);
+    let links = leak(&mut raw, 1);
+    assert_eq!(units(&raw.received(Broker)).len(), links + 1);
+    raw.passes(Client, &transfer(next(), 10));
+    // Only its link has known of that message.
+    assert!(!raw.gate.gate.consumer_status().is_within_message);
+}
+
 #[test]
 fn a_full_table_of_dynamic_nodes_learns_no_further_one() {
     let attached = |role, address: &str, dynamic| {
@@ -167,7 +244,7 @@ fn a_full_table_of_dynamic_nodes_learns_no_further_one() {
         link.attach(Client, &attach, None);
         link
     };
-    let mut nodes = DynamicNodes::default();
+    let mut nodes = DynamicNodes::new(MAX_LINKS);
     for number in 0..=MAX_LINKS {
         nodes.learn(&attached(Role::Sender, &number.to_string(), true));
     }

@@ -1,5 +1,7 @@
 //! Frames that follow the client's own close, and answers to what it has given up. `impatient` has the random cases.
 
+use parsers::amqp10::Descriptor;
+
 use super::super::DROPPED;
 use super::*;
 use crate::contract::Side::{Broker, Client};
@@ -75,7 +77,8 @@ fn an_attach_without_a_target_is_dropped_only_behind_a_late_transfer() {
         for frame in [attach(CLIENT, &stray), detach(CLIENT, OUT)] {
             raw.becomes(Client, &frame, if is_late { &[] } else { &frame });
         }
-        raw.passes(Client, &attach(CLIENT, &link("next", OUT, Role::Sender)));
+        let name = "anonymous";
+        raw.passes(Client, &attach(CLIENT, &Attach { name, ..stray }));
     }
 }
 
@@ -162,4 +165,108 @@ fn an_anonymous_retry_does_not_keep_the_limit_of_an_inherited_answer() {
         &carries(first(0), &with_properties(Some("small"), None, 200)),
     );
     assert_eq!(raw.refused(), [200]);
+}
+
+#[test]
+fn an_inherited_answer_does_not_raise_the_limit_even_before_the_real_one() {
+    for target in [node(Some("large")), Terminus::Coordinator] {
+        let gate = limits::under(&["address:large=1000"]);
+        let mut raw = Raw::begun(gate, Start::USUAL, None);
+        let [given_up, retry] = [target, node(None)].map(|target| Attach {
+            target,
+            ..link("same", OUT, Role::Sender)
+        });
+        raw.passes(Client, &attach(CLIENT, &given_up));
+        raw.passes(Client, &detach(CLIENT, OUT));
+        raw.passes(Client, &attach(CLIENT, &retry));
+
+        raw.sends(Broker, &attach(BROKER, &answer(&given_up)));
+        let message = with_properties(Some("small"), None, 200);
+        raw.is_kept(Client, &carries(first(0), &message));
+        assert_eq!(raw.refused(), [200]);
+    }
+}
+
+fn has_ended(raw: &mut Raw, to: Side) -> bool {
+    let received = raw.received(to);
+    let mut frames = units(&received).into_iter();
+    frames.any(|it| frame(it).descriptor == Descriptor::End)
+}
+
+#[test]
+fn the_session_ends_when_late_messages_use_up_their_credit() {
+    for has_credit_at_close in [true, false] {
+        let mut raw = Raw::begun(Terms::USUAL.open(), Start::USUAL, None);
+        let sender = link("out", OUT, Role::Sender);
+        let grant = flow(BROKER, credit(OUT_AT_BROKER, 0, 3, window(0, 100, 0)));
+        let answers = [attach(BROKER, &answer(&sender)), grant].concat();
+        raw.passes(Client, &attach(CLIENT, &sender));
+        if has_credit_at_close {
+            raw.passes(Broker, &answers);
+        }
+        raw.passes(Client, &detach(CLIENT, OUT));
+        if !has_credit_at_close {
+            raw.passes(Broker, &answers);
+        }
+        raw.passes(Broker, &detach(BROKER, OUT_AT_BROKER));
+
+        for frame in [message(0, 10), message(1, 10), transfer(more(first(2)), 10)] {
+            raw.is_kept(Client, &frame);
+            assert!(!has_ended(&mut raw, Client));
+        }
+        raw.sends(Client, &transfer(next(), 10));
+        assert!(has_ended(&mut raw, Client) && has_ended(&mut raw, Broker));
+        assert_eq!(raw.gate.gate.ending(), None);
+    }
+}
+
+/// RabbitMQ 4 ignores the client's second session, which has a link `given_up`, and answers the third one.
+fn after_an_ignored_begin(given_up: &Attach<'_>, retry: &Attach<'_>) -> Raw {
+    let mut raw = Raw::new(Terms::USUAL);
+    let [own, answered] = [None, Some(CLIENT)].map(|remote| begin(CLIENT, remote, 100));
+    raw.passes(Client, &[&hello(None, None)[..], &own].concat());
+    let open = hello_with("product", &text("RabbitMQ"));
+    raw.passes(Broker, &[&open[..], &answered].concat());
+
+    let session = |link| [end(CLIENT), own.clone(), attach(CLIENT, link)].concat();
+    raw.passes(Client, &session(given_up));
+    if given_up.name != retry.name {
+        // Its refusal must not arrive in the next session.
+        raw.is_kept(Client, &message(0, 101));
+    }
+    raw.passes(Client, &session(retry));
+    raw.passes(Broker, &[end(CLIENT), answered].concat());
+    raw.passes(Broker, &attach(CLIENT, &answer(retry)));
+    assert_eq!(raw.received(Client), NOTHING);
+    raw
+}
+
+#[test]
+fn a_sender_gets_its_refusals_after_an_ignored_begin() {
+    for name in ["same", "other"] {
+        let [given_up, retry] = ["same", name].map(|it| link(it, OUT, Role::Sender));
+        let mut raw = after_an_ignored_begin(&given_up, &retry);
+        let grant = credit(OUT_AT_BROKER, 0, 10, window(0, 100, 0));
+        raw.passes(Broker, &flow(CLIENT, grant));
+
+        raw.passes(Client, &message(0, 10));
+        raw.is_kept(Client, &message(1, 101));
+        let received = raw.received(Client);
+        let answers = Vec::from_iter(units(&received).into_iter().map(frame));
+        assert_eq!(answers[0].disposition().unwrap().first, 1, "{name}");
+        assert_eq!(answers[1].flow().unwrap().handle, Some(OUT_AT_BROKER));
+    }
+}
+
+#[test]
+fn a_receiver_has_its_limit_after_an_ignored_begin() {
+    let receiver = link("same", IN, Role::Receiver);
+    let mut raw = after_an_ignored_begin(&receiver, &receiver);
+    raw.passes(Client, &flow(CLIENT, credit(IN, 0, 10, window(0, 100, 0))));
+
+    let head = on(at_broker(IN), first(0));
+    let large = written(|out| encode::transfer(out, CLIENT, &head, &data(101)));
+    raw.is_kept(Broker, &large);
+    let received = raw.received(Broker);
+    assert_eq!(frame(units(&received)[0]).disposition().unwrap().first, 0);
 }
