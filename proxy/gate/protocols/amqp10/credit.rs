@@ -313,12 +313,13 @@ impl LinkCredit {
         self.left().is_some_and(|left| left <= 0)
     }
 
-    /// The further deliveries that the receiver allows.
+    /// The further deliveries that the sender has been allowed.
     pub(super) fn remaining(&self) -> u32 {
         let granted = || self.grant.map_or(0, |grant| grant.link_credit);
         // A link that was given up before its answer has had no delivery.
-        self.left()
-            .map_or_else(granted, |left| u32::try_from(left).unwrap_or(0))
+        self.left().map_or_else(granted, |left| {
+            u32::try_from(left - i64::from(self.withheld)).unwrap_or(0)
+        })
     }
 
     /// The encoded properties of the receiver's last flow.

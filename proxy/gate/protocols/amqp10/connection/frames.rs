@@ -255,7 +255,7 @@ impl Connection {
     ) -> Result<usize, Halt> {
         self.record_delivery_kind(from, transfer);
         if self.is_doubtful(header.channel) {
-            self.check_answer_by_transfer(header.channel, recorder);
+            self.check_answer_by_use(header.channel, recorder);
         }
         let incoming = &IncomingTransfer {
             from,

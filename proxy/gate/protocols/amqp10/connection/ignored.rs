@@ -8,7 +8,7 @@
 //! | --- | --- |
 //! | the broker's end | the older session |
 //! | an attach of the broker that the older session has not asked for | a later one |
-//! | with RabbitMQ, a transfer, if the older session began while its channel's last one was ending | a later one |
+//! | with RabbitMQ, a transfer or more than [`MAX_KEPT`] of other frames, if the older session began while its channel's last one was ending | a later one |
 //!
 //! The last row is for Proton, whose links have the same names in each session.
 
@@ -75,26 +75,36 @@ impl Connection {
             _ => return,
         }
 
-        let Some(at) = self.doubtful_session(header.channel) else {
+        let frame = input.get(..header.frame_len());
+        if self.keep(header, frame) {
             return;
-        };
-        let answer = &mut self.sessions[at].doubtful_answer;
-        match (answer.as_mut(), input.get(..header.frame_len())) {
-            (Some(answer), Some(frame)) if answer.len + frame.len() <= MAX_KEPT => {
-                answer.len += frame.len();
-                answer.frames.push((header, frame.into()));
-            }
-            _ => *answer = None,
+        }
+        // A session that the client has ended rarely gets so many frames.
+        self.check_answer_by_use(header.channel, recorder);
+        if let Some(at) = self.doubtful_session(header.channel) {
+            self.sessions[at].doubtful_answer = None;
         }
     }
 
-    /// Looks at a transfer of either side on a doubtful channel, before its session gets it.
+    /// Keeps a frame with the doubtful answer of its channel. Returns `false` if there is no such answer, or no room.
+    fn keep(&mut self, header: FrameHeader, frame: Option<&[u8]>) -> bool {
+        let at = self.doubtful_session(header.channel);
+        match (
+            at.and_then(|at| self.sessions[at].doubtful_answer.as_mut()),
+            frame,
+        ) {
+            (Some(answer), Some(frame)) if answer.len + frame.len() <= MAX_KEPT => {
+                answer.len += frame.len();
+                answer.frames.push((header, frame.into()));
+                true
+            }
+            _ => false,
+        }
+    }
+
+    /// Records that a doubtful channel is in use, before its session gets the frame that shows it.
     #[cold]
-    pub(super) fn check_answer_by_transfer(
-        &mut self,
-        channel: Channel,
-        recorder: &mut Recorder<'_>,
-    ) {
+    pub(super) fn check_answer_by_use(&mut self, channel: Channel, recorder: &mut Recorder<'_>) {
         self.pass_answer_on(channel, |it| it.may_be_ignored, recorder);
     }
 
@@ -151,5 +161,5 @@ impl Connection {
     }
 }
 
-/// Enough for the first answers to dozens of links. Beyond it, the answer stays with the older session.
+/// Enough for the first answers to dozens of links.
 const MAX_KEPT: usize = 8 << 10;

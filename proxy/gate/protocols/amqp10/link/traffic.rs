@@ -233,7 +233,7 @@ impl Link {
         })
     }
 
-    /// The further deliveries that its receiver allows.
+    /// The further deliveries that its sender has been allowed.
     pub(in super::super) fn remaining_credit(&self) -> u32 {
         self.credit.remaining()
     }

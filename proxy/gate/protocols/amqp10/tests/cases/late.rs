@@ -220,6 +220,26 @@ fn the_session_ends_when_late_messages_use_up_their_credit() {
     }
 }
 
+#[test]
+fn credit_that_was_withheld_is_not_waited_for() {
+    let mut raw = Raw::start(Terms {
+        limit: LIMIT,
+        ..presettled::UNSETTLED
+    });
+    presettled::send(&mut raw, 0..10);
+    let grant = credit(OUT_AT_BROKER, 10, 40, window(10, 100, 0));
+    raw.sends(Broker, &flow(BROKER, grant));
+    let shown = frame(&raw.received(Client)).flow().unwrap().link_credit;
+    assert_eq!(shown, Some(30));
+    raw.is_kept(Broker, &accepted(0, Some(9)));
+    raw.passes(Client, &detach(CLIENT, OUT));
+
+    for id in 10..40 {
+        raw.sends(Client, &transfer(settled(first(id)), 10));
+        assert_eq!(has_ended(&mut raw, Client), id == 39);
+    }
+}
+
 /// RabbitMQ 4 ignores the client's second session, which has a link `given_up`, and answers the third one.
 fn after_an_ignored_begin(given_up: &Attach<'_>, retry: &Attach<'_>) -> Raw {
     let mut raw = Raw::new(Terms::USUAL);
@@ -243,11 +263,11 @@ fn after_an_ignored_begin(given_up: &Attach<'_>, retry: &Attach<'_>) -> Raw {
 
 #[test]
 fn a_sender_gets_its_refusals_after_an_ignored_begin() {
-    for name in ["same", "other"] {
+    for (name, flows) in [("same", 1), ("same", 1_000), ("other", 1)] {
         let [given_up, retry] = ["same", name].map(|it| link(it, OUT, Role::Sender));
         let mut raw = after_an_ignored_begin(&given_up, &retry);
         let grant = credit(OUT_AT_BROKER, 0, 10, window(0, 100, 0));
-        raw.passes(Broker, &flow(CLIENT, grant));
+        raw.passes(Broker, &flow(CLIENT, grant).repeat(flows));
 
         raw.passes(Client, &message(0, 10));
         raw.is_kept(Client, &message(1, 101));
