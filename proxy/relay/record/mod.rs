@@ -30,6 +30,7 @@ use self::tracer::Tracer;
 use super::admission::Obstacle;
 use super::closing::{Closing, RelayEnding};
 use crate::services::Services;
+use crate::services::memory::TableOwner;
 use crate::services::names::ConnectionFields;
 use crate::services::telemetry::{
     self, ActiveConnection, ClosedBy, ConnectionSummary, Incident, MessageLine, Milestone,
@@ -60,6 +61,7 @@ pub(super) struct ConnectionRecord {
     unlogged: Vec<Unlogged>,
     /// Faults of the peers, and lost pre-settled messages. They are logged after `unlogged`.
     faults: Vec<Unlogged>,
+    tables: TableOwner,
     notices: NoticeState,
     broker: BrokerEvidence,
     tracer: Tracer,
@@ -116,6 +118,7 @@ impl ConnectionRecord {
             traffic: ConnectionTraffic::default(),
             unlogged: Vec::new(),
             faults: Vec::new(),
+            tables: TableOwner::default(),
             notices: NoticeState::default(),
             broker: BrokerEvidence::default(),
             tracer: Tracer::new(),
@@ -561,7 +564,7 @@ impl Observer for ConnectionRecord {
     fn has_room_for(&self, growth: TableGrowth) -> bool {
         self.services
             .memory
-            .has_room_for_tables(growth.held, growth.further)
+            .has_room_for_tables(&self.tables, growth.held, growth.further)
     }
 }
 

@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use super::room::{IDLE_SOCKETS, PAGE, simultaneous_senders};
 use super::stalls::Stalls;
+use super::tables::{LargeTables, TableOwner};
 use super::{
     Budget, BufferSizes, ChargedBuffers, ClientCost, FirstBuffers, Gauge, MemoryUsage, Permits,
     Pressure, Reservation, Room, Stall,
@@ -35,6 +36,7 @@ pub(crate) struct Memory {
     limited: Option<Limited>,
     permits: Permits,
     stalls: Stalls,
+    tables: LargeTables,
     /// The sum of all reservations.
     reserved: Arc<AtomicUsize>,
 }
@@ -81,6 +83,7 @@ impl Memory {
             limited: None,
             permits: Permits::default(),
             stalls: Stalls::default(),
+            tables: LargeTables::default(),
             reserved: Arc::default(),
         }
     }
@@ -227,15 +230,21 @@ impl Memory {
 
     /// Whether a connection whose tables hold so many bytes may add further ones.
     ///
-    /// They must not take the room of new clients. If they are a notable part of the limit, they must not make memory
-    /// short either. Smaller ones may grow in a shortage, because a large fleet can be short of memory all day.
-    pub(crate) fn has_room_for_tables(&self, held: usize, further: usize) -> bool {
+    /// They must not take the room of new clients. The largest ones must not make memory short either, if they are a
+    /// notable part of the limit. Others may grow in a shortage, which a leaker or a large fleet has caused.
+    pub(crate) fn has_room_for_tables(
+        &self,
+        owner: &TableOwner,
+        held: usize,
+        further: usize,
+    ) -> bool {
         let Some((limited, room)) = self.under_limit().zip(self.room(self.connected())) else {
             return true;
         };
-        let is_notable = held >= limited.available() / NOTABLE_PART;
+        let is_to_blame =
+            !self.tables.is_outgrown(owner, held) && held >= limited.available() / NOTABLE_PART;
         let afterwards = Pressure::at(self.used_of(limited) + further, limited.available());
-        room.fits(further) && !(is_notable && afterwards > Pressure::None)
+        room.fits(further) && !(is_to_blame && afterwards > Pressure::None)
     }
 
     pub(crate) fn reserve(&self, bytes: usize) -> Reservation {

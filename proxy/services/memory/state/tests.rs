@@ -136,6 +136,7 @@ fn a_chosen_budget_stays_under_any_limit() {
 #[tokio::test(start_paused = true)]
 async fn large_tables_stop_before_a_shortage_and_small_ones_before_new_clients_lack_room() {
     let (memory, gauge) = TestGauge::memory();
+    let owner = TableOwner::default();
     for (used, held, has_room) in [
         (68, 60, true),
         (69, 60, false),
@@ -144,8 +145,30 @@ async fn large_tables_stop_before_a_shortage_and_small_ones_before_new_clients_l
         (88, 3, false),
     ] {
         gauge.set_and_wait(percent(used)).await;
-        let answer = memory.has_room_for_tables(percent(held), percent(1));
+        let answer = memory.has_room_for_tables(&owner, percent(held), percent(1));
         assert_eq!(answer, has_room, "{held} % in {used} %");
     }
-    assert!(Memory::unlimited(None).has_room_for_tables(1 << 30, 1 << 30));
+    assert!(Memory::unlimited(None).has_room_for_tables(&owner, 1 << 30, 1 << 30));
+}
+
+#[tokio::test(start_paused = true)]
+async fn smaller_tables_are_not_blamed_for_a_leaker_that_pauses_or_has_just_left() {
+    let (memory, gauge) = TestGauge::memory();
+    let has_room = |owner, held| memory.has_room_for_tables(owner, percent(held), percent(1));
+    let [leaker, innocent, again] = [(); 3].map(|()| TableOwner::default());
+    assert!(memory.has_room_for_tables(&leaker, percent(50), percent(1)));
+
+    gauge.set_and_wait(percent(72)).await;
+    assert!(has_room(&innocent, 20));
+    assert!(!memory.has_room_for_tables(&leaker, percent(51), percent(1)));
+    drop(leaker);
+    assert!(has_room(&innocent, 21));
+    assert!(!has_room(&again, 50));
+
+    let (memory, gauge) = TestGauge::memory();
+    memory.has_room_for_tables(&TableOwner::default(), percent(50), 0);
+    gauge.set_and_wait(percent(72)).await;
+    assert!(memory.has_room_for_tables(&innocent, percent(20), 0));
+    advance(super::super::tables::RETURN_TIME).await;
+    assert!(!memory.has_room_for_tables(&innocent, percent(20), 0));
 }
