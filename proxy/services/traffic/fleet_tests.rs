@@ -154,9 +154,9 @@ fn few_messages_of_a_fleet_take_an_allocation() {
 }
 
 #[test]
-fn a_few_hundred_steady_devices_hide_no_new_address() {
-    let mut fleet = Fleet::new(300, Names::Shared);
-    fleet.run(90, Names::Shared);
+fn thousands_of_steady_devices_hide_no_new_address() {
+    let mut fleet = Fleet::new(2_000, Names::Shared);
+    fleet.run(5, Names::Shared);
     for device in (0..300).step_by(10) {
         fleet.run(1, Names::Shared);
         let topic = std::mem::replace(&mut fleet.devices[device].topic, format!("alarm/{device}"));

@@ -1,7 +1,7 @@
 //! Recognizes messages that add nothing to an earlier sample, without an allocation or a lock.
 //!
 //! A message is a *repeat* if its connection has had a similar one that is at least as large, to the same address and in the
-//! same second, or minute. All connections share one table, because a table in each would cost more than the connection. An
+//! same scope. All connections share one table, because a table in each would cost more than the connection. An
 //! entry may be overwritten at any time, which only costs a further sample.
 //!
 //! ```text
@@ -29,23 +29,14 @@ pub(super) struct RepeatFilter {
 #[derive(Clone, Copy, Debug, Default, Hash)]
 pub(super) struct RepeatScope(u64);
 
-/// How long a message has repeats.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum RepeatPeriod {
-    Second,
-    Minute,
-}
+/// The latest entry of one connection and direction. In a fleet, the shared table would lose too many of them.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct OwnEntry(u64);
 
 impl RepeatScope {
-    /// The part of this scope that a second belongs to.
-    pub(super) fn within(self, period: RepeatPeriod, second: u32) -> Self {
-        let second = u64::from(second);
-        let part = match period {
-            RepeatPeriod::Second => 2 * second,
-            // The minutes of two scopes begin at different times, so that their samples are spread.
-            RepeatPeriod::Minute => 2 * ((second + self.0 % 60) / 60) + 1,
-        };
-        Self(self.0 ^ part.rotate_right(u32::BITS))
+    /// The part of this scope that is one second, from 1.
+    pub(super) fn within(self, second: u32) -> Self {
+        Self(self.0 ^ u64::from(second) << u32::BITS)
     }
 }
 
@@ -56,7 +47,12 @@ impl RepeatFilter {
     }
 
     /// Whether a message is a repeat. If it is not, it is remembered.
-    pub(super) fn is_repeated(&self, scope: RepeatScope, message: &JudgedMessage<'_>) -> bool {
+    pub(super) fn is_repeated(
+        &self,
+        scope: RepeatScope,
+        latest: &mut OwnEntry,
+        message: &JudgedMessage<'_>,
+    ) -> bool {
         let Ok(size) = u32::try_from(message.size) else {
             return false;
         };
@@ -65,14 +61,18 @@ impl RepeatFilter {
         let hash = self
             .hasher
             .hash_one((scope, message.direction, class, message.address));
-        let entry = self.entries.get(hash as usize % ENTRIES);
-        let entry = entry.expect("an index below the length");
-        let (known, own) = (entry.load(Relaxed), hash & TAG | u64::from(size));
-        if known & TAG == own & TAG && own <= known {
+        let own = hash & TAG | u64::from(size);
+        let covers = |known: u64| known & TAG == own & TAG && own <= known;
+        if covers(latest.0) {
             return true;
         }
-        entry.store(own, Relaxed);
-        false
+
+        let entry = self.entries.get(hash as usize % ENTRIES);
+        let entry = entry.expect("an index below the length");
+        let known = Some(entry.load(Relaxed)).filter(|known| covers(*known));
+        latest.0 = known.unwrap_or(own);
+        entry.store(latest.0, Relaxed);
+        known.is_some()
     }
 }
 

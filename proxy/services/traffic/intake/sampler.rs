@@ -25,7 +25,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use gate::internal::{JudgedMessage, known_up_to, near_address_limit};
 use gate::{Direction, Meter};
 
-use super::repeats::{RepeatFilter, RepeatPeriod, RepeatScope};
+use super::repeats::{OwnEntry, RepeatFilter, RepeatScope};
 use crate::services::traffic::ByDirection;
 
 /// The state of one connection.
@@ -49,6 +49,7 @@ struct Progress {
     needed: u8,
     /// Whether the next message is a sample, however small.
     wants_next: bool,
+    latest: OwnEntry,
     /// The size up to which the usage of the rules needs no further message in this [`RULE_PERIOD`].
     known_to_rules: u32,
     /// The size from which a message may be near the limit of an address rule; none without such rules.
@@ -135,18 +136,26 @@ impl Sampler {
         let is_wanted = std::mem::take(&mut progress.wants_next);
         self.raise(direction, size);
 
-        // Steady senders must leave the rest of a low budget to new addresses.
-        let is_saving = is_budgeted(direction, size) && shared.budgets.of(direction).is_low();
-        let period = match is_saving {
-            true => RepeatPeriod::Minute,
-            false => RepeatPeriod::Second,
-        };
-        let scope = self.scope.within(period, self.second);
-        if shared.repeats.is_repeated(scope, message) && !is_wanted {
+        if self.is_repeated(message, shared) && !is_wanted {
             return false;
         }
         shared.spend(direction, size);
         true
+    }
+
+    /// A message repeats those of its second. But steady senders must leave the rest of a low budget to new addresses,
+    /// so it then repeats all that came since the sampler began anew.
+    fn is_repeated(&mut self, message: &JudgedMessage<'_>, shared: &SharedSampling) -> bool {
+        let direction = message.direction;
+        if is_budgeted(direction, message.size) {
+            let latest = &mut self.progress.of_mut(direction).latest;
+            let is_known = shared.repeats.is_repeated(self.scope, latest, message);
+            if shared.budgets.of(direction).is_low() {
+                return is_known;
+            }
+        }
+        let second = self.scope.within(self.second);
+        (shared.repeats).is_repeated(second, &mut OwnEntry::default(), message)
     }
 
     /// Records that the tables have got a sample, and whether they have learnt something from it.
