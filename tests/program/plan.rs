@@ -16,8 +16,10 @@ fn the_exit_code_stops_a_file_that_is_faulty_untried_or_too_strict() {
     let expect = |limits: &str, code, expected: &str| {
         fs::write(&file, limits).unwrap();
         save_snapshot(&node, &folder.join("node"));
+        fs::copy(folder.join("node"), folder.join("=")).unwrap();
         for words in [
             &["new", &listen][..],
+            &["--from", "=", "new"],
             &["-", &listen],
             &["-", "--from", "node"],
         ] {

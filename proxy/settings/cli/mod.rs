@@ -42,6 +42,7 @@ pub(crate) use limits_file::decode_limits_file;
 pub(crate) use passwords::without_url_password;
 pub(crate) use per_listener::ListenerTlsFlags;
 pub(crate) use plural::counted;
+pub(crate) use spaces::is_free_text;
 pub use stop::{EarlyExit, FAILED, OutputStream};
 pub(crate) use values::{DrainJobs, OnBrokerDown, ambiguous_month, duration, on_oversize};
 pub use values::{Shell, server_name};

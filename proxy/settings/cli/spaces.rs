@@ -67,7 +67,7 @@ pub(super) fn next_if(
 }
 
 /// Whether a value of this form may itself begin with `=`.
-fn is_free_text(form: &str) -> bool {
+pub(crate) fn is_free_text(form: &str) -> bool {
     matches!(
         form.trim_start_matches(PREFIX),
         "FILE" | "DIR" | "NAME" | "TEXT"

@@ -1,7 +1,7 @@
 //! The subcommands and their flags. [`crate::process::commands`] runs them.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use argh::{ArgsInfo, FromArgs};
@@ -210,6 +210,7 @@ fn usual_words(flags: &[Flag], typed: &[&str]) -> Vec<String> {
             (*next == "-" || !next.starts_with('-')) && !is_address
         };
         let value = match (joined, value) {
+            (None, Some("=")) if flag.value == Some("FILE") && Path::new("=").exists() => value,
             (Some(""), _) | (None, Some("=")) => typed.next_if(is_value).or(value),
             _ => value,
         };

@@ -31,8 +31,7 @@ pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
     let mut faults = Vec::new();
 
     for word in words {
-        let previous = flags.last().and_then(|last| last.to_str());
-        let is_value = |word: &str| previous.is_some_and(|last| continues_flag(&known, last, word));
+        let is_value = |word: &str| continues_flag(&known, &flags, word);
         match word.to_str().filter(|word| !is_value(word)) {
             Some(word) if ["-h", "help"].contains(&word) || is_keyword(word, "--help") => {
                 return Ok(EXPLAIN_HELP.to_owned());
@@ -92,14 +91,27 @@ pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
 }
 
 /// Whether a word belongs to the flag before it, although it may look like a selector or a port.
-fn continues_flag(known: &[Flag], previous: &str, word: &str) -> bool {
-    let name = previous.strip_suffix('=').unwrap_or(previous);
-    let mut with_values = known.iter().filter(|flag| flag.value.is_some());
-    with_values.any(|flag| is_keyword(name, flag.name))
-        || previous == "="
-        || word.starts_with('=')
-        // A name may end with `=` too, and the message may follow it.
-        || previous.ends_with('=') && !word.contains(':')
+fn continues_flag(known: &[Flag], earlier: &[OsString], word: &str) -> bool {
+    let mut earlier = earlier
+        .iter()
+        .rev()
+        .map(|it| it.to_str().unwrap_or_default());
+    let value_of = |name: &str| known.iter().find(|it| is_keyword(name, it.name))?.value;
+    let Some(previous) = earlier.next() else {
+        return false;
+    };
+    if value_of(previous.strip_suffix('=').unwrap_or(previous)).is_some() || word.starts_with('=') {
+        return true;
+    }
+
+    // A name may end with `=`, and a file may be called so. The message may follow either.
+    let may_be_name = previous != "="
+        || earlier
+            .next()
+            .and_then(value_of)
+            .is_some_and(cli::is_free_text);
+    let is_own_word = word.contains(':') || ["-h", "help"].contains(&word);
+    previous.ends_with('=') && !(may_be_name && is_own_word)
 }
 
 /// The answer under the limits that are in force in a running sizegate.

@@ -92,6 +92,11 @@ fn commands_and_listeners_are_read_in_the_same_way() {
         ),
         ("suggest --Merge = Absent", "suggest --merge Absent"),
         ("top --FILTER = a b", "top --filter a b"),
+        ("explain --deny client:YQ== help", "explain help"),
+        (
+            "explain --limit user:a=16 --local-user = user:a",
+            "explain --limit user:a=16 user:a",
+        ),
         (
             "Explain --LIMIT = User:Bob = 16 --connections user:Bob= 5 User:Bob",
             "explain --limit user:Bob=16 --connections user:Bob=5 user:Bob",
