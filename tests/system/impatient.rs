@@ -24,7 +24,12 @@ fn rabbitmq(release: Release) -> (SocketAddr, &'static str) {
 
 fn rhea_sends_after_its_close(broker: SocketAddr, address: &str) {
     for closed in ["link", "session"] {
-        let sidecar = Sidecar::start(broker, &LIMIT);
+        // If rhea reads the attach before its credit, it opens the link again, and its message is not late.
+        let valve = Valve::start(broker);
+        if closed == "link" {
+            valve.join_answers_to(2);
+        }
+        let sidecar = Sidecar::start(valve.address, &LIMIT);
         let port = sidecar.listen().port().to_string();
         let rhea = Running::client(
             "rhea_early_close.js",

@@ -5,6 +5,7 @@ use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
+use super::amqp10::{ATTACH, DETACH};
 use super::wait_for;
 
 /// Forwards each connection. It serves one at a time.
@@ -17,8 +18,11 @@ pub struct Valve {
 
 #[derive(Debug, Default)]
 struct State {
-    /// The answers are held until the client sends these bytes. The number says how often.
-    awaited: Option<(Vec<u8>, usize)>,
+    /// The answers are held until the client sends this performative. The number says how often.
+    awaited: Option<(u8, usize)>,
+    /// The answers to this attach of the client, counted from 1, are held until the broker's detach.
+    joined_attach: Option<usize>,
+    attaches: usize,
     held: Vec<u8>,
     /// The bytes that the client may still send before its connection breaks.
     until_break: Option<usize>,
@@ -47,7 +51,12 @@ impl Valve {
 
     /// Holds the answers until the client has sent an AMQP 1.0 performative so many times.
     pub fn hold_until(&self, performative: u8, count: usize) {
-        self.state.lock().unwrap().awaited = Some((vec![0x00, 0x53, performative], count));
+        self.state.lock().unwrap().awaited = Some((performative, count));
+    }
+
+    /// Delivers the broker's answers to an attach of the client, counted from 1, together with the broker's detach.
+    pub fn join_answers_to(&self, attach: usize) {
+        self.state.lock().unwrap().joined_attach = Some(attach);
     }
 
     /// Waits until it holds an answer.
@@ -65,20 +74,21 @@ impl Valve {
 
 fn carry_requests(state: &Mutex<State>, mut client: &TcpStream, mut server: &TcpStream) {
     let mut piece = [0; 10_000];
-    while let Ok(len @ 1..) = client.read(&mut piece)
-        && server.write_all(&piece[..len]).is_ok()
-    {
-        let state = &mut *state.lock().unwrap();
-        if let Some((bytes, count)) = &mut state.awaited {
-            let found = piece[..len].windows(bytes.len()).filter(|it| it == bytes);
-            *count = count.saturating_sub(found.count());
+    while let Ok(len @ 1..) = client.read(&mut piece) {
+        let piece = &piece[..len];
+        let mut state = state.lock().unwrap();
+        state.attaches += count_of(ATTACH, piece);
+        if let Some((performative, count)) = &mut state.awaited {
+            *count = count.saturating_sub(count_of(*performative, piece));
         }
         if state.awaited.take_if(|(_, count)| *count == 0).is_some() {
             let _ = client.write_all(&std::mem::take(&mut state.held));
         }
 
         state.until_break = state.until_break.map(|left| left.saturating_sub(len));
-        if state.until_break.take_if(|left| *left == 0).is_some() {
+        let breaks = state.until_break.take_if(|left| *left == 0).is_some();
+        drop(state);
+        if breaks || server.write_all(piece).is_err() {
             break;
         }
     }
@@ -91,10 +101,19 @@ fn carry_answers(state: &Mutex<State>, mut server: &TcpStream, mut client: &TcpS
     let mut piece = [0; 10_000];
     while let Ok(len @ 1..) = server.read(&mut piece) {
         let state = &mut *state.lock().unwrap();
-        match state.awaited {
-            Some(_) => state.held.extend(&piece[..len]),
-            None => _ = client.write_all(&piece[..len]),
+        state.held.extend(&piece[..len]);
+        let is_joining = state.joined_attach.is_some_and(|it| it <= state.attaches);
+        if is_joining && count_of(DETACH, &state.held) == 0 || state.awaited.is_some() {
+            continue;
         }
+        state.joined_attach.take_if(|_| is_joining);
+        let _ = client.write_all(&std::mem::take(&mut state.held));
     }
     let _ = client.shutdown(Shutdown::Write);
+}
+
+/// How often the descriptor of a performative is among these bytes.
+fn count_of(performative: u8, bytes: &[u8]) -> usize {
+    let descriptor = [0x00, 0x53, performative];
+    bytes.windows(3).filter(|it| *it == descriptor).count()
 }
