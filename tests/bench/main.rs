@@ -40,6 +40,7 @@ mod start;
 mod storm;
 mod table;
 mod traffic;
+mod turns;
 
 fn main() {
     let words: Vec<String> = std::env::args().skip(1).collect();

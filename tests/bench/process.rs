@@ -1,4 +1,4 @@
-//! The instructions of a whole proxy in user space, for a round trip and for a connection.
+//! The instructions of a whole proxy in user space, for a round trip, also in a fleet, and for a connection.
 //!
 //! Each case runs twice, and the difference is the cost of the further repetitions. `PROFILES` names a folder for
 //! callgrind's files.
@@ -14,7 +14,9 @@ use crate::ceilings::{Ceilings, collected};
 use crate::load::{Load, Pattern};
 use crate::proxies::{BARE, EARLIER, Proxy, QUIET, certificate, command};
 use crate::sink::Sink;
+use crate::table::raise_descriptor_limit;
 use crate::traffic::{Kind, Traffic};
+use crate::turns::{CLIENTS, Fleet};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Case {
@@ -23,18 +25,32 @@ enum Case {
     TlsRoundTrip,
     /// An MQTT round trip, after other clients have filled the tables of `top`.
     FullTables,
+    /// A round trip of each client in turn, from the 6th to the 15th if there are many.
+    Turns(Fleet),
     /// CONNECT, CONNACK and DISCONNECT.
     Connection,
     LoggedConnection,
 }
 
 const MQTT: Kind = Kind::Mqtt(V311, 1);
-const CASES: [(&str, Case); 7] = [
+const CASES: [(&str, Case); 13] = [
     ("round-trip-mqtt", Case::RoundTrip(MQTT)),
     ("round-trip-amqp-0-9-1", Case::RoundTrip(Kind::Amqp091)),
     ("round-trip-amqp-1.0", Case::RoundTrip(Kind::Amqp10(false))),
     ("round-trip-tls", Case::TlsRoundTrip),
     ("round-trip-full-tables", Case::FullTables),
+    ("fleet-mqtt", Case::Turns(Fleet::Sharing(MQTT))),
+    ("fleet-mqtt-own-users", Case::Turns(Fleet::Separate)),
+    (
+        "fleet-amqp-0-9-1",
+        Case::Turns(Fleet::Sharing(Kind::Amqp091)),
+    ),
+    (
+        "fleet-amqp-1.0",
+        Case::Turns(Fleet::Sharing(Kind::Amqp10(false))),
+    ),
+    ("delivery", Case::Turns(Fleet::Subscribers(1))),
+    ("broadcast", Case::Turns(Fleet::Subscribers(CLIENTS))),
     ("connection", Case::Connection),
     ("connection-logged", Case::LoggedConnection),
 ];
@@ -75,6 +91,7 @@ pub(crate) fn print_beside_peers() {
 fn count(name: &str, title: &str, case: Case) -> f64 {
     let [fewer, more] = match case {
         Case::RoundTrip(_) | Case::TlsRoundTrip | Case::FullTables => [1_000, 5_000],
+        Case::Turns(_) => [5 * CLIENTS, 15 * CLIENTS],
         Case::Connection | Case::LoggedConnection => [500, 1_500],
     };
     let run = |repetitions| {
@@ -89,6 +106,8 @@ fn count(name: &str, title: &str, case: Case) -> f64 {
 
 /// All instructions from the start of a proxy to its end.
 fn run(name: &str, case: Case, repetitions: u32, profile: &str) -> f64 {
+    // The proxy inherits it, and cannot raise it under valgrind.
+    raise_descriptor_limit();
     let log = tempfile::NamedTempFile::new().unwrap();
     let mut tls = None;
     let mut start = |broker| {
@@ -117,6 +136,11 @@ fn run(name: &str, case: Case, repetitions: u32, profile: &str) -> f64 {
         let broker = TcpListener::bind("127.0.0.1:0").unwrap();
         let proxy = start(broker.local_addr().unwrap());
         (0..repetitions).for_each(|_| connect_and_leave(proxy.address, &broker));
+        proxy.stop();
+    } else if let Case::Turns(fleet) = case {
+        let broker = TcpListener::bind("127.0.0.1:0").unwrap();
+        let proxy = start(broker.local_addr().unwrap());
+        fleet.play(proxy.address, &broker, repetitions);
         proxy.stop();
     } else {
         let kind = if let Case::RoundTrip(kind) = case {

@@ -33,44 +33,69 @@ pub(crate) struct Traffic {
 /// The largest frame of both AMQP protocols.
 const FRAME_MAX: u32 = 64 << 10;
 
-const LINK: Link = Link {
-    handle: 0,
-    address: "bench",
-};
+/// The names of a client, and where it sends to.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Names<'a> {
+    /// Its MQTT user; AMQP clients are all `guest`.
+    pub(crate) user: Option<&'a str>,
+    pub(crate) client: &'a str,
+    pub(crate) topic: &'a str,
+    pub(crate) queue: &'static str,
+}
+
+impl Names<'_> {
+    pub(crate) const USUAL: Self = Self {
+        user: None,
+        client: "",
+        topic: "bench/topic",
+        queue: "bench",
+    };
+}
 
 impl Traffic {
     /// Messages of `size` bytes: an MQTT packet, the payload of an AMQP 1.0 delivery, or an AMQP 0-9-1 body.
     pub(crate) fn new(kind: Kind, size: usize) -> Self {
+        Self::of(kind, size, Names::USUAL)
+    }
+
+    /// Such messages of a client with these names.
+    pub(crate) fn of(kind: Kind, size: usize, names: Names<'_>) -> Self {
+        let Names {
+            user,
+            client,
+            topic,
+            queue,
+        } = names;
+        let amqp_name = if client.is_empty() { "bench" } else { client };
+        let link = Link {
+            handle: 0,
+            address: queue,
+        };
         let (greeting, message, number) = match kind {
             Kind::Mqtt(version, qos) => {
-                let greeting = [
-                    Connect::new(version, "").encode(),
-                    version.connack().to_vec(),
-                ];
-                let message = mqtt::sized_publish(version, qos, "bench/topic", size);
+                let connect = Connect {
+                    user,
+                    ..Connect::new(version, client)
+                };
+                let greeting = [connect.encode(), version.connack().to_vec()];
+                let message = mqtt::sized_publish(version, qos, topic, size);
                 // The identifier follows the topic and its length.
-                let topic = message
-                    .windows(11)
-                    .position(|it| it == b"bench/topic")
-                    .unwrap();
-                (
-                    vec![greeting],
-                    message,
-                    (qos > 0).then_some((topic + 11, 2)),
-                )
+                let id = position(&message, topic) + topic.len();
+                (vec![greeting], message, (qos > 0).then_some((id, 2)))
             }
             Kind::Amqp10(settled) => {
                 use amqp10::{HEADER, attach_receiver, attach_sender, begin, flow, open};
-                let client = [open("bench", FRAME_MAX), begin(None), attach_sender(LINK)].concat();
+                let client =
+                    [open(amqp_name, FRAME_MAX), begin(None), attach_sender(link)].concat();
                 let broker = [
                     open("bench", FRAME_MAX),
                     begin(Some(0)),
-                    attach_receiver(LINK),
+                    attach_receiver(link),
                 ];
-                let broker = [&broker.concat()[..], &flow(LINK, 1 << 30)].concat();
+                let broker = [&broker.concat()[..], &flow(link, 1 << 30)].concat();
                 let greeting = [[HEADER, &client].concat(), [HEADER, &broker].concat()];
                 let payload = amqp10::message(size);
-                let message = amqp10::delivery(LINK, 0, settled, &payload, FRAME_MAX);
+                let message = amqp10::delivery(link, 0, settled, &payload, FRAME_MAX);
                 let number = (DELIVERY_ID.start, DELIVERY_ID.len());
                 (vec![greeting], message, Some(number))
             }
@@ -79,17 +104,16 @@ impl Traffic {
                 let greeting = vec![
                     [amqp091::HEADER.to_vec(), amqp091::start()],
                     [
-                        amqp091::start_ok("guest", "guest", "bench"),
+                        amqp091::start_ok("guest", "guest", amqp_name),
                         amqp091::tune(FRAME_MAX),
                     ],
                     [open, amqp091::open_ok()],
                     [amqp091::open_channel(), amqp091::open_channel_ok()],
                 ];
                 let body = vec![b'm'; size];
-                let message = amqp091::publish("bench", &body, FRAME_MAX as usize);
+                let message = amqp091::publish(queue, &body, FRAME_MAX as usize);
                 // Refused messages get different routing keys, because repeating one closes the channel.
-                let key = message.windows(5).position(|it| it == b"bench");
-                let number = key.filter(|_| size > 2 << 20).map(|at| (at, 1));
+                let number = (size > 2 << 20).then(|| (position(&message, queue), 1));
                 (greeting, message, number)
             }
         };
@@ -147,4 +171,9 @@ impl Traffic {
             _ => number,
         }
     }
+}
+
+fn position(message: &[u8], address: &str) -> usize {
+    let mut windows = message.windows(address.len());
+    windows.position(|it| it == address.as_bytes()).unwrap()
 }
