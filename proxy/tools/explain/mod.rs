@@ -110,8 +110,8 @@ fn continues_flag(known: &[Flag], earlier: &[OsString], word: &str) -> bool {
             .next()
             .and_then(value_of)
             .is_some_and(cli::is_free_text);
-    let is_own_word = word.contains(':') || ["-h", "help"].contains(&word);
-    previous.ends_with('=') && !(may_be_name && is_own_word)
+    let is_own_word = may_be_name && word.contains(':') || ["-h", "help"].contains(&word);
+    previous.ends_with('=') && !is_own_word
 }
 
 /// The answer under the limits that are in force in a running sizegate.
