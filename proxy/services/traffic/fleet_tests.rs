@@ -167,6 +167,37 @@ fn thousands_of_steady_devices_hide_no_new_address() {
 }
 
 #[test]
+fn devices_that_share_several_topics_hide_no_new_address() {
+    let mut fleet = Fleet::new(1_000, Names::Shared);
+    for second in 0..12 {
+        let topic = format!("site/{}", second % 4);
+        fleet
+            .devices
+            .iter_mut()
+            .for_each(|it| it.topic.clone_from(&topic));
+        if second >= 2 {
+            fleet.devices[999].topic = format!("alarm/{second}");
+        }
+        fleet.run(1, Names::Shared);
+    }
+    assert_eq!(fleet.traffic.size_classes().len(), 4 + 10);
+}
+
+#[test]
+fn a_few_kilobytes_keep_their_address_among_many_tiny_messages() {
+    let mut fleet = Fleet::new(0, Names::Shared);
+    for number in 0..300 {
+        let device = fleet.connect("u", &number.to_string(), &format!("site/{number}"));
+        fleet.send(device, if number < 280 { 100 } else { 5_000 });
+    }
+    let classes = fleet.traffic.size_classes();
+    let named = classes
+        .iter()
+        .filter(|it| it.largest.size == 5_000 && !it.is_shared());
+    assert_eq!(named.count(), 20);
+}
+
+#[test]
 fn a_full_table_lists_a_flood_within_its_first_second_and_an_upload_at_once() {
     let mut fleet = Fleet::new(2_000, Names::Own);
     fleet.run(20, Names::Own);

@@ -249,7 +249,8 @@ fn without_a_budget_a_connection_notes_a_few_large_deliveries_in_a_second() {
 #[test]
 fn samples_go_on_with_the_last_of_the_budget_only_while_they_find_addresses() {
     let mut scene = Scene::new();
-    (1..MAX_BUDGET).for_each(|_| scene.traffic.sampling.budgets.sent.spend());
+    // The first message needs no budget, and its new address adds one sample.
+    scene.spend_budget();
     for address in 0..40 {
         scene.send("gateway", &format!("topic {address}"), 100);
     }

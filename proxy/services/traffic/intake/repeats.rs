@@ -1,7 +1,7 @@
 //! Recognizes messages that add nothing to an earlier sample, without an allocation or a lock.
 //!
-//! A message is a *repeat* if its connection has had a similar one that is at least as large, to the same address and in the
-//! same scope. All connections share one table, because a table in each would cost more than the connection. An
+//! A message is a *repeat* if its scope has had a similar one that is at least as large, to the same address. The usual
+//! scope is one connection in one second. All connections share one table, because a table in each would cost more than the connection. An
 //! entry may be overwritten at any time, which only costs a further sample.
 //!
 //! ```text
@@ -34,9 +34,12 @@ pub(super) struct RepeatScope(u64);
 pub(super) struct OwnEntry(u64);
 
 impl RepeatScope {
-    /// The part of this scope that is one second, from 1.
-    pub(super) fn within(self, second: u32) -> Self {
-        Self(self.0 ^ u64::from(second) << u32::BITS)
+    /// All connections together.
+    pub(super) const ALL: Self = Self(u64::MAX);
+
+    /// The part of this scope that is the period with this number.
+    pub(super) fn within(self, period: u32) -> Self {
+        Self(self.0 ^ u64::from(period) << u32::BITS)
     }
 }
 

@@ -134,28 +134,49 @@ impl Sampler {
         }
         progress.needed = progress.needed.saturating_add(1);
         let is_wanted = std::mem::take(&mut progress.wants_next);
+        let is_largest = size.max(1) > progress.largest;
         self.raise(direction, size);
 
-        if self.is_repeated(message, shared) && !is_wanted {
+        if self.is_repeated(message, is_largest, shared) && !is_wanted {
             return false;
         }
-        shared.spend(direction, size);
+        // On a site with few addresses, the largest sizes of a fleet must not stop the search for the next one.
+        if !is_largest || shared.least_of_largest.load(Relaxed) > 0 {
+            shared.spend(direction, size);
+        }
         true
     }
 
-    /// A message repeats those of its second. But steady senders must leave the rest of a low budget to new addresses,
-    /// so it then repeats all that came since the sampler began anew.
-    fn is_repeated(&mut self, message: &JudgedMessage<'_>, shared: &SharedSampling) -> bool {
+    /// Steady senders must leave the rest of the budget to new addresses. So the less is left, the more is a repeat:
+    ///
+    /// | budget | a message may repeat those of |
+    /// | --- | --- |
+    /// | half or more | its connection in this second |
+    /// | less | its connection, since the sampler began anew |
+    /// | under a quarter | also other connections, unless it is the largest of its own |
+    fn is_repeated(
+        &mut self,
+        message: &JudgedMessage<'_>,
+        is_largest: bool,
+        shared: &SharedSampling,
+    ) -> bool {
         let direction = message.direction;
+        let in_scope =
+            |scope| (shared.repeats).is_repeated(scope, &mut OwnEntry::default(), message);
         if is_budgeted(direction, message.size) {
+            let left = shared.budgets.of(direction).left();
+            let all = RepeatScope::ALL.within(self.second / RENEWAL);
+            if left < MAX_BUDGET / 4 && in_scope(all) && !is_largest {
+                return true;
+            }
+
             let latest = &mut self.progress.of_mut(direction).latest;
             let is_known = shared.repeats.is_repeated(self.scope, latest, message);
-            if shared.budgets.of(direction).is_low() {
+            if left < MAX_BUDGET / 2 {
                 return is_known;
             }
         }
-        let second = self.scope.within(self.second);
-        (shared.repeats).is_repeated(second, &mut OwnEntry::default(), message)
+        in_scope(self.scope.within(self.second))
     }
 
     /// Records that the tables have got a sample, and whether they have learnt something from it.
@@ -264,8 +285,8 @@ impl SampleBudget {
         self.0.store(left.min(MAX_BUDGET), Relaxed);
     }
 
-    fn is_low(&self) -> bool {
-        self.0.load(Relaxed) < MAX_BUDGET / 2
+    fn left(&self) -> u64 {
+        self.0.load(Relaxed)
     }
 
     #[inline]

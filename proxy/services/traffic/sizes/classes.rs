@@ -42,15 +42,9 @@ impl ClassTable {
             return None;
         }
         let all = self.classes.iter();
-        let (&key, smallest) = all.min_by_key(|(_, it)| {
-            (
-                limit_for(it),
-                it.last_seen,
-                it.largest.size,
-                &it.largest.address,
-            )
-        })?;
-        self.lowest_limit = limit_for(smallest);
+        let (&key, smallest) = all
+            .min_by_key(|(_, it)| (rank(it), it.last_seen, it.largest.size, &it.largest.address))?;
+        self.lowest_limit = rank(smallest);
         (self.lowest_limit < limit).then(|| self.classes.remove(&key))?
     }
 }
@@ -176,7 +170,7 @@ impl SizeClasses {
                 table.classes.insert(key, class);
                 return Novelty::New;
             }
-            if let Some(displaced) = table.remove_below(limit) {
+            if let Some(displaced) = table.remove_below(rank(&class)) {
                 table.classes.insert(key, class);
                 class = displaced;
                 novelty = Novelty::New;
@@ -220,6 +214,14 @@ fn sender_hash(user: &str, id: &str) -> u64 {
 /// The limit that all messages of a class need.
 fn limit_for(class: &SizeClass) -> u64 {
     with_room(class.largest.size).min(LARGEST_CLASS)
+}
+
+/// That limit, even below the smallest suggestion: `plan` may be asked about a limit of a few KiB.
+fn rank(class: &SizeClass) -> u64 {
+    match Band::of(&class.largest) {
+        Band::Small => with_room_below_floor(class.largest.size),
+        _ => limit_for(class),
+    }
 }
 
 /// The smallest size that can share a class with this one. Sizes are *similar* if this is the same for them.
