@@ -26,8 +26,15 @@ pub(super) struct RepeatFilter {
 }
 
 /// Only messages of the same scope repeat each other.
-#[derive(Clone, Copy, Debug, Default, Hash)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(super) struct RepeatScope(u64);
+
+/// What is compared of a message, in any scope.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct RepeatKey {
+    hash: u64,
+    size: u32,
+}
 
 /// The latest entry of one connection and direction. In a fleet, the shared table would lose too many of them.
 #[derive(Clone, Copy, Debug, Default)]
@@ -49,22 +56,28 @@ impl RepeatFilter {
         RepeatScope(self.latest_scope.fetch_add(1, Relaxed) + 1)
     }
 
+    /// None for a message that is too large to be a repeat.
+    pub(super) fn key(&self, message: &JudgedMessage<'_>) -> Option<RepeatKey> {
+        let size = u32::try_from(message.size).ok()?;
+        // The size classes keep dissimilar sizes apart, and those under different rules too.
+        let class = 2 * smallest_similar(message.size) + message.direction as u64;
+        let hash = self
+            .hasher
+            .hash_one((class, message.set_by, message.address));
+        Some(RepeatKey { hash, size })
+    }
+
     /// Whether a message is a repeat. If it is not, it is remembered.
     pub(super) fn is_repeated(
         &self,
         scope: RepeatScope,
         latest: &mut OwnEntry,
-        message: &JudgedMessage<'_>,
+        key: RepeatKey,
     ) -> bool {
-        let Ok(size) = u32::try_from(message.size) else {
-            return false;
-        };
-        // The size classes keep dissimilar sizes apart, and those under different rules too.
-        let class = (smallest_similar(message.size), message.set_by);
-        let hash = self
-            .hasher
-            .hash_one((scope, message.direction, class, message.address));
-        let own = hash & TAG | u64::from(size);
+        // Both halves of the product together depend on each bit of the scope.
+        let product = u128::from(key.hash ^ scope.0) * ODD;
+        let hash = (product >> u64::BITS) as u64 ^ product as u64;
+        let own = hash & TAG | u64::from(key.size);
         let covers = |known: u64| known & TAG == own & TAG && own <= known;
         if covers(latest.0) {
             return true;
@@ -97,5 +110,7 @@ impl fmt::Debug for RepeatFilter {
 
 /// Enough for a few thousand busy pairs of connection and address, in 64 KiB.
 const ENTRIES: usize = 8192;
+/// 2^64 divided by the golden ratio.
+const ODD: u128 = 0x9E37_79B9_7F4A_7C15;
 /// The bits of an entry that hold the hash.
 const TAG: u64 = u64::MAX << u32::BITS;

@@ -161,8 +161,10 @@ impl Sampler {
         shared: &SharedSampling,
     ) -> bool {
         let direction = message.direction;
-        let in_scope =
-            |scope| (shared.repeats).is_repeated(scope, &mut OwnEntry::default(), message);
+        let Some(key) = shared.repeats.key(message) else {
+            return false;
+        };
+        let in_scope = |scope| (shared.repeats).is_repeated(scope, &mut OwnEntry::default(), key);
         if is_budgeted(direction, message.size) {
             let left = shared.budgets.of(direction).left();
             let all = RepeatScope::ALL.within(self.second / RENEWAL);
@@ -171,7 +173,7 @@ impl Sampler {
             }
 
             let latest = &mut self.progress.of_mut(direction).latest;
-            let is_known = shared.repeats.is_repeated(self.scope, latest, message);
+            let is_known = shared.repeats.is_repeated(self.scope, latest, key);
             if left < MAX_BUDGET / 2 {
                 return is_known;
             }
