@@ -47,6 +47,7 @@ mod restarts;
 mod returned_jobs;
 mod small_devices;
 mod soak;
+mod stop_a_client;
 mod syscalls;
 mod transactions;
 mod verify;
