@@ -278,22 +278,23 @@ impl Default for SampleBudget {
 
 impl SampleBudget {
     pub(crate) fn spend(&self) {
-        let left = self.0.load(Relaxed).saturating_sub(1);
+        let left = self.left().saturating_sub(1);
         self.0.store(left, Relaxed);
     }
 
     fn add(&self, samples: u64) {
-        let left = self.0.load(Relaxed) + samples;
+        let left = self.left() + samples;
         self.0.store(left.min(MAX_BUDGET), Relaxed);
     }
 
+    #[inline]
     fn left(&self) -> u64 {
         self.0.load(Relaxed)
     }
 
     #[inline]
     fn is_spent(&self) -> bool {
-        self.0.load(Relaxed) == 0
+        self.left() == 0
     }
 }
 

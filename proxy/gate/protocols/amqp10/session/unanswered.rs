@@ -64,20 +64,15 @@ impl UnansweredLinks {
 
     /// Whether an attach awaits an answer with this hash.
     pub(super) fn awaits(&self, answer: u64) -> bool {
-        let [first, last] = [0, u64::MAX].map(|number| Request { answer, number });
-        self.links.range(first..=last).next().is_some()
-            || self.given_up.iter().any(|(it, _)| it.answer == answer)
+        self.oldest(answer).is_some() || self.given_up.iter().any(|(it, _)| it.answer == answer)
     }
 
     /// Removes the oldest attach that awaits an answer with this hash.
     pub(super) fn answer(&mut self, answer: u64) -> Option<Answered> {
-        let [first, last] = [0, u64::MAX].map(|number| Request { answer, number });
-        let oldest = self.links.range(first..=last).next();
-        let oldest = oldest.map(|(request, link)| (*request, *link));
-
-        let before = oldest.map_or(last, |(request, _)| request);
+        let oldest = self.oldest(answer);
+        let before = oldest.map_or(u64::MAX, |(request, _)| request.number);
         let older = (self.given_up.iter().enumerate())
-            .filter(|(_, (request, _))| (first..before).contains(request))
+            .filter(|(_, (request, _))| request.answer == answer && request.number < before)
             .min_by_key(|(_, (request, _))| *request);
         if let Some((at, _)) = older {
             let (_, heir) = self.given_up.remove(at);
@@ -87,6 +82,13 @@ impl UnansweredLinks {
         let (request, link) = oldest?;
         self.remove(request);
         Some(Answered::Link(link))
+    }
+
+    /// The oldest attach of an existing link that awaits an answer with this hash.
+    fn oldest(&self, answer: u64) -> Option<(Request, LinkKey)> {
+        let [first, last] = [0, u64::MAX].map(|number| Request { answer, number });
+        let (request, link) = self.links.range(first..=last).next()?;
+        Some((*request, *link))
     }
 
     /// Records that the client has detached the link of a request. The answers that it awaits may still arrive.
