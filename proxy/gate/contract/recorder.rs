@@ -50,9 +50,9 @@ pub trait Observer {
 /// The memory of a connection's tables, in bytes.
 #[derive(Clone, Copy, Debug)]
 pub struct TableGrowth {
-    /// What they take now.
+    /// The current size of the tables.
     pub held: usize,
-    /// What they may add before they ask again.
+    /// The growth after which the tables ask again.
     pub further: usize,
 }
 

@@ -2,7 +2,7 @@
 //!
 //! rhea sends its queued messages when credit arrives, even after its close. No broker accepts such a message, and most
 //! end the session or the connection. sizegate cannot count it against a limit, so it drops the transfer, and the other
-//! links go on.
+//! links keep working.
 //!
 //! But rhea has one queue for the whole session. If the closed link runs out of credit, its next message would block all
 //! links for ever, without an error. So the session is ended then, as it would be directly.

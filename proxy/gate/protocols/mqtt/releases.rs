@@ -26,7 +26,7 @@ impl Releases {
         self.0.insert(id);
     }
 
-    /// Whether any PUBCOMP may answer one of them.
+    /// Whether a PUBCOMP may answer a PUBREL of sizegate.
     #[inline]
     pub(super) fn are_possible(&self) -> bool {
         self.0.was_used()

@@ -36,7 +36,7 @@ pub(super) struct RepeatKey {
     size: u32,
 }
 
-/// The latest entry of one connection and direction. In a fleet, the shared table would lose too many of them.
+/// The latest entry of one connection and direction. In a fleet, the shared table would overwrite too many entries.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct OwnEntry(u64);
 

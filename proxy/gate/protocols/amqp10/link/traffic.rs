@@ -194,13 +194,13 @@ impl Link {
     }
 
     /// Whether a flow of its sender has returned the credit in the middle of a refused delivery. Artemis sends the rest
-    /// only with new credit, and the receiver, whose drain goes on, grants none.
+    /// only with new credit, and the receiver grants none while it waits for the end of its drain.
     pub(in super::super) fn is_stuck_after(&self, from: Side, flow: &Flow) -> bool {
         let ends_drain = from == self.sender && flow.drain && flow.link_credit == Some(0);
         ends_drain && self.is_refusing() && self.credit.is_drain_end_owed()
     }
 
-    /// Whether the current delivery is refused, and its receiver has seen nothing of it.
+    /// Whether the current delivery is refused, and its receiver has got none of its frames.
     fn is_refusing(&self) -> bool {
         self.current()
             .is_some_and(|it| it.is_refused() && it.received_id().is_none())

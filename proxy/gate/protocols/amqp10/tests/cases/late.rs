@@ -1,4 +1,4 @@
-//! Frames that follow the client's own close, and answers to what it has given up. `impatient` has the random cases.
+//! Frames that follow the client's own close, and answers to its abandoned requests. `impatient` has the random cases.
 
 use parsers::amqp10::Descriptor;
 

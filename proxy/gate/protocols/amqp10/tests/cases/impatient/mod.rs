@@ -10,7 +10,7 @@
 //! - The broker refuses a small message, and sizegate detaches that link for the next one. The client learns only of
 //!   the size.
 //! - The client attaches a handle that it has not detached. RabbitMQ allows that, but if it refused the new link, the old
-//!   one would go on under the new one's limit. sizegate closes the connection, as Artemis and Broker-J do.
+//!   one would continue under the new one's limit. sizegate closes the connection, as Artemis and Broker-J do.
 //! - RabbitMQ 4 ignores a begin, and the client has not waited for it with its attach. `late` has these cases.
 //! - RabbitMQ answers a begin that it might have ignored, and a transfer or the answers to dozens of links come before
 //!   its end. sizegate takes the answer for that of the next session, as Proton does, and closes the connection at the
