@@ -73,7 +73,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: sizegate
-          image: registry.example/sizegate:0.1.13
+          image: registry.example/sizegate:0.1.14
           terminationMessagePolicy: FallbackToLogsOnError
           args:
             - --listen=[::]:1883

@@ -117,7 +117,7 @@ spec:
             - name: config
               mountPath: /rules
         - name: sizegate
-          image: registry.example/sizegate:0.1.13
+          image: registry.example/sizegate:0.1.14
           terminationMessagePolicy: FallbackToLogsOnError
           restartPolicy: Always
           args:

@@ -85,7 +85,7 @@ spec:
           type: RuntimeDefault
       initContainers:
         - name: sizegate
-          image: registry.example/sizegate:0.1.13
+          image: registry.example/sizegate:0.1.14
           terminationMessagePolicy: FallbackToLogsOnError
           # This makes it a native sidecar.
           restartPolicy: Always

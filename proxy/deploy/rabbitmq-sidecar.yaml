@@ -91,7 +91,7 @@ spec:
           type: RuntimeDefault
       initContainers:
         - name: sizegate
-          image: registry.example/sizegate:0.1.13
+          image: registry.example/sizegate:0.1.14
           terminationMessagePolicy: FallbackToLogsOnError
           restartPolicy: Always
           args:
