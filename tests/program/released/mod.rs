@@ -145,6 +145,22 @@ fn the_limits_file_of_0_1_11_denies_the_same_clients() {
     }
 }
 
+#[test]
+fn the_limits_file_of_0_1_14_keeps_its_spellings() {
+    let file = format!("{FOLDER}/version_0_1_14/limits");
+    for (client, verdict) in [
+        ("user:Bob", "8388608 bytes, set by --limit user:Bob=8Mi"),
+        ("user:bob", "1048576 bytes, set by --max-message-size"),
+        ("client:meter7", "65536 bytes, set by --limit client:meter7"),
+        ("client:Rogue", "login: denied by --deny client:Rogue"),
+    ] {
+        let words = ["explain", "--limits-file", &file, client];
+        let output = program().args(words).output().unwrap();
+        let text = String::from_utf8_lossy(&output.stdout);
+        assert!(text.contains(verdict), "{client}: {output:?}");
+    }
+}
+
 /// Sends one message on a new connection, and returns both ends.
 fn send(
     conversation: &Conversation,

@@ -169,6 +169,8 @@ fn a_snapshot_of_0_1_13_keeps_the_one_delayed_device_of_a_user() {
         ("/problems/0/sole_id", "meter7"),
         ("/attention/0/name", "sensor"),
         ("/attention/0/who", "sensor › meter7"),
+        ("/attention/1/name", "camera"),
+        ("/attention/1/who", "camera › door"),
         ("/by_user/0/selector", "user:camera"),
         ("/by_client/0/selector", "user:camera,client:door"),
     ] {
