@@ -1,5 +1,6 @@
 use std::collections::HashMap;
 use std::net::SocketAddr;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, LazyLock};
 
 use gate::internal::{JudgedMessage, set_by};
@@ -244,6 +245,30 @@ fn without_a_budget_a_connection_notes_a_few_large_deliveries_in_a_second() {
     assert_eq!(deliver(100_000, 1), 1);
     assert_eq!(deliver(8_000, 100), 0);
     assert_eq!(deliver(9_000, 100), usize::from(MAX_FOR_LIST) - 1);
+}
+
+#[test]
+fn the_search_for_addresses_hides_no_large_delivery() {
+    for (least_of_largest, small) in [(0, 50), (20_000, 9_000)] {
+        let (scene, connection) = (Scene::new(), &mut ConnectionTraffic::default());
+        let limits = Arc::new(unlimited()).identify(&Identity::default(), AddressSyntax::Topic);
+        let (traffic, sampling) = (&scene.traffic, &scene.traffic.sampling);
+        sampling.least_of_largest.store(least_of_largest, Relaxed);
+        let mut deliver = |address: &str, size| {
+            let message = JudgedMessage {
+                direction: Direction::ToClient,
+                ..judged(&limits, address, size)
+            };
+            traffic.meter(connection);
+            traffic.observe(connection, &message);
+            std::mem::take(&mut connection.samples).len()
+        };
+
+        assert_eq!(deliver("map", 300_000), 1);
+        let states = (0..200).map(|number| deliver(&format!("state/{number}"), small));
+        assert_eq!(states.sum::<usize>(), usize::from(MAX_SMALL) - 1);
+        assert_eq!(deliver("config", 100_000), 1, "{small}");
+    }
 }
 
 #[test]

@@ -47,6 +47,8 @@ struct Progress {
     shown: u8,
     /// Those of them that a table needed; `needed <= shown`.
     needed: u8,
+    /// Those of them that were large enough for the list of the largest; `for_list <= needed`.
+    for_list: u8,
     /// Whether the next message is a sample, however small.
     wants_next: bool,
     latest: OwnEntry,
@@ -80,6 +82,7 @@ impl Sampler {
             for progress in [&mut self.progress.sent, &mut self.progress.received] {
                 progress.shown = 0;
                 progress.needed = 0;
+                progress.for_list = 0;
             }
         }
     }
@@ -132,7 +135,7 @@ impl Sampler {
         if !is_needed {
             return false;
         }
-        progress.needed = progress.needed.saturating_add(1);
+        progress.count_needed(size, shared);
         let is_wanted = std::mem::take(&mut progress.wants_next);
         let is_largest = size.max(1) > progress.largest;
         self.raise(direction, size);
@@ -207,7 +210,7 @@ impl Sampler {
     ) {
         let progress = self.progress.of_mut(direction);
         progress.shown = progress.shown.saturating_add(1);
-        progress.needed = progress.needed.saturating_add(1);
+        progress.count_needed(size, shared);
         progress.known_to_rules = u32::MAX;
         shared.spend(direction, size);
     }
@@ -220,10 +223,8 @@ impl Sampler {
             progress.needed < MAX_SMALL && !shared.budgets.of(direction).is_spent();
         if seeks_addresses || progress.wants_next {
             0
-        } else if progress.largest > Meter::MAX_UNNOTED && progress.needed < MAX_FOR_LIST {
-            // A site with few users and addresses never fills that list, so small messages must not count for it.
-            let least = shared.least_of_largest.load(Relaxed);
-            least.clamp(Meter::MAX_UNNOTED, progress.largest)
+        } else if progress.largest > Meter::MAX_UNNOTED && progress.for_list < MAX_FOR_LIST {
+            shared.too_small_for_list().min(progress.largest)
         } else {
             progress.largest
         }
@@ -237,12 +238,28 @@ impl Sampler {
     }
 }
 
+impl Progress {
+    fn count_needed(&mut self, size: u64, shared: &SharedSampling) {
+        self.needed = self.needed.saturating_add(1);
+        if size > shared.too_small_for_list() {
+            self.for_list = self.for_list.saturating_add(1);
+        }
+    }
+}
+
 impl SharedSampling {
     /// Adds the samples of one second to the budgets.
     pub(crate) fn begin_second(&self) {
         for direction in Direction::ALL {
             self.budgets.of(direction).add(SAMPLES_A_SECOND);
         }
+    }
+
+    /// The largest size that is not sampled for the list of the largest messages. A site with few users and addresses
+    /// never fills that list, so small messages must not count for it.
+    #[inline]
+    fn too_small_for_list(&self) -> u64 {
+        self.least_of_largest.load(Relaxed).max(Meter::MAX_UNNOTED)
     }
 
     fn spend(&self, direction: Direction, size: u64) {
