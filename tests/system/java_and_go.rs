@@ -98,6 +98,25 @@ fn paho_java_5_gets_a_delivery_over_its_own_limit_when_it_has_reconnected() {
 }
 
 #[test]
+fn paho_java_5_goes_on_after_it_has_repeated_a_refused_message_of_qos_2() {
+    let mosquitto = Mosquitto::start("");
+    let sidecar = Sidecar::start(mosquitto.address, &["--max-message-size", "2000"]);
+    let (mut paho, mut sender) = (Driver::java("paho_java_5"), Driver::go("pahogolang_5"));
+    paho.ok(json!(["keep_session"]));
+    paho.connect(sidecar.listen());
+    paho.ok(json!(["subscribe", "echo", 0]));
+    paho.ok(json!(["send_exactly_once"]));
+    paho.fails(json!(["send", "echo", "<large>", 5_000]), "151");
+
+    // This delivery shows that the client has reconnected.
+    sender.connect(mosquitto.address);
+    sender.ok(json!(["send", "echo", "<back>", 100]));
+    assert_eq!(paho.receive(1), ["back"]);
+    paho.ok(json!(["send", "echo", "<small>", 100]));
+    assert_eq!(paho.receive(1), ["small"]);
+}
+
+#[test]
 fn paho_java_3_delivers_a_backlog_that_overflows_the_read_ahead() {
     // By default, mosquitto 2.1 accepts only 2 MB.
     let mosquitto = Mosquitto::start("max_packet_size 4000000");

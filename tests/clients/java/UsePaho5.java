@@ -22,6 +22,11 @@ public final class UsePaho5 extends Driver implements MqttCallback {
         options.setAutomaticReconnect(true);
     }
 
+    /** Sends further messages at QoS 2. */
+    public void sendExactlyOnce() {
+        qos = 2;
+    }
+
     public void connect(String host, int port, String ca, boolean acknowledged) throws Exception {
         qos = acknowledged ? 1 : 0;
         if (ca != null) {

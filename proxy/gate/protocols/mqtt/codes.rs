@@ -3,6 +3,7 @@
 use parsers::mqtt::reason_name;
 
 pub(super) const SUCCESS: u8 = 0x00;
+pub(super) const UNSPECIFIED_ERROR: u8 = 0x80;
 pub(super) const PACKET_IDENTIFIER_NOT_FOUND: u8 = 0x92;
 /// "An implementation or administrative imposed limit has been exceeded": the best of the codes that are
 /// allowed in PUBACK and PUBREC (MQTT 5.0 §3.4.2.1). 0x95 is not allowed there.

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use parsers::mqtt::{Acknowledgement, PacketType, QoS, acknowledgement};
 
 use super::client::Client;
-use super::codes::{PACKET_IDENTIFIER_NOT_FOUND, QUOTA_EXCEEDED, SUCCESS};
+use super::codes::{PACKET_IDENTIFIER_NOT_FOUND, QUOTA_EXCEEDED, SUCCESS, UNSPECIFIED_ERROR};
 use super::packet_ids::PacketIds;
 use crate::guard::Excess;
 use crate::timer::Timer;
@@ -190,10 +190,15 @@ impl Answers {
                     (Pubrec, id, SUCCESS, None)
                 }
                 Answer::Pubcomp { id } if client.is_bridge => (Pubcomp, id, SUCCESS, None),
-                Answer::Pubrec { id, oversize, .. } => {
+                Answer::Pubrec { id, dup, oversize } => {
                     let text = oversize.text();
                     waiting.await_release(id, oversize);
-                    (Pubrec, id, QUOTA_EXCEEDED, Some(text))
+                    // At any other error, Paho Java 5 disconnects and repeats the message, without end.
+                    let code = match dup {
+                        true => UNSPECIFIED_ERROR,
+                        false => QUOTA_EXCEEDED,
+                    };
+                    (Pubrec, id, code, Some(text))
                 }
                 Answer::Pubcomp { id } => {
                     let text = waiting.release(id).map(|excess| excess.text());

@@ -52,6 +52,7 @@ struct Message {
     code: Option<u8>,
     /// Whether the limit was too low for it when that code arrived.
     is_over: bool,
+    is_repeated: bool,
 }
 
 struct Play {
@@ -103,6 +104,7 @@ impl Play {
                         len,
                         code: None,
                         is_over: false,
+                        is_repeated: false,
                     });
                     self.publish(id, 0);
                 }
@@ -150,6 +152,7 @@ impl Play {
     fn publish(&mut self, id: u16, dup: u8) {
         let number = self.in_flight[&id];
         let Message { qos, len, .. } = self.messages[number];
+        self.messages[number].is_repeated = dup != 0;
         let mut packet = publish_with(V5, dup | qos << 1, id, len);
         packet[len - 1] = number as u8;
         self.send(packet);
@@ -268,7 +271,8 @@ proptest! {
         prop_assert!(play.in_flight.is_empty(), "an answer is missing");
         prop_assert!(play.held.is_empty(), "an identifier is blocked");
         for (number, message) in play.messages.iter().enumerate() {
-            prop_assert_eq!(message.code, Some(if message.is_over { 0x97 } else { 0 }), "{}", number);
+            let error = if message.qos == 2 && message.is_repeated { 0x80 } else { 0x97 };
+            prop_assert_eq!(message.code, Some(if message.is_over { error } else { 0 }), "{}", number);
             prop_assert!(message.is_over || play.delivered.contains(&number), "{number} is lost");
         }
     }

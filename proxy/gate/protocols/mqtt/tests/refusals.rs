@@ -168,12 +168,12 @@ fn the_receiver_answers_the_pubrel_of_a_repeated_message_in_a_resumed_session() 
 }
 
 #[test]
-fn a_repeated_message_is_refused_like_the_first_and_the_broker_frees_its_identifier() {
+fn a_repeated_message_is_refused_and_the_broker_frees_its_identifier() {
     for resumes in [true, false] {
         let mut gate = connected_with(Terms::DEFAULT, V5, &[], resumes);
         let release = if resumes { ack(0x62, 10) } else { Vec::new() };
         gate.converts(Client, publish_with(V5, 0b1100, 10, 102), release);
-        gate.sends(Client, refusal(0x50, 10, 102));
+        gate.sends(Client, with_reason(0x50, &[0, 10, 0x80], &reason(102)));
         gate.drops(Client, ack(0x62, 10));
         gate.sends(Client, with_reason(0x70, &[0, 10, 0x92], &reason(102)));
 
