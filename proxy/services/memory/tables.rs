@@ -24,9 +24,27 @@ struct Entry {
     ended_at: Option<Instant>,
 }
 
+/// The part that a connection's tables have in a shortage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Blame {
+    /// They are the largest, and a notable part of the limit.
+    Sole,
+    /// They are notable beside larger ones, or the largest of several that are notable together.
+    Shared,
+    /// A burst, a leaker or a large fleet has caused it.
+    None,
+}
+
 impl LargeTables {
-    /// Records the bytes of a connection's tables. Returns whether those of another one are clearly larger.
-    pub(super) fn is_outgrown(&self, owner: &TableOwner, held: usize) -> bool {
+    /// Records the bytes of a connection's tables, and compares them with the others and with the memory limit. `idle`
+    /// is what the program and its clients use without large tables and without bytes in flight.
+    pub(super) fn blame(
+        &self,
+        owner: &TableOwner,
+        held: usize,
+        idle: usize,
+        limit: usize,
+    ) -> Blame {
         let owner = Arc::downgrade(owner.0.get_or_init(Arc::default));
         let now = Instant::now();
         let mut entries = lock(&self.0);
@@ -36,15 +54,29 @@ impl LargeTables {
         });
 
         // Without the margin, a leaker that reconnects would get a little further each time.
-        let is_outgrown = entries.iter().any(|it| it.held >= held + held / 4);
+        let is_largest = entries.iter().all(|it| it.held < held + held / 4);
         entries.push(Entry {
             owner,
             held,
             ended_at: None,
         });
-        is_outgrown
+
+        let notable = limit / NOTABLE_PART;
+        let together: usize = entries.iter().map(|it| it.held).sum();
+        if idle + together < limit / 2 {
+            // Then buffers are the cause. A burst fills most of a well-sized limit, but it passes.
+            Blame::None
+        } else if is_largest && held >= notable {
+            Blame::Sole
+        } else if held >= notable || (is_largest && together >= notable) {
+            Blame::Shared
+        } else {
+            Blame::None
+        }
     }
 }
 
+/// Tables with less than this part of the limit are not the cause of a shortage.
+const NOTABLE_PART: usize = 8;
 /// Freed tables still count as used memory, until the allocator has returned them to the system.
 pub(super) const RETURN_TIME: Duration = Duration::from_secs(10);

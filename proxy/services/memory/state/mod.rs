@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::room::{IDLE_SOCKETS, PAGE, simultaneous_senders};
+use super::room::{IDLE_SOCKETS, PAGE, idle_use, simultaneous_senders};
 use super::stalls::Stalls;
-use super::tables::{LargeTables, TableOwner};
+use super::tables::{Blame, LargeTables, TableOwner};
 use super::{
     Budget, BufferSizes, ChargedBuffers, ClientCost, FirstBuffers, Gauge, MemoryUsage, Permits,
     Pressure, Reservation, Room, Stall,
@@ -230,8 +230,8 @@ impl Memory {
 
     /// Whether a connection whose tables hold so many bytes may add further ones.
     ///
-    /// They must not take the room of new clients. The largest ones must not make memory short either, if they are a
-    /// notable part of the limit. Others may grow in a shortage, which a leaker or a large fleet has caused.
+    /// Without a shortage, all tables may grow. In one, those that have caused it stop first, and the others only just
+    /// before the kernel would kill sizegate.
     pub(crate) fn has_room_for_tables(
         &self,
         owner: &TableOwner,
@@ -241,10 +241,15 @@ impl Memory {
         let Some((limited, room)) = self.under_limit().zip(self.room(self.connected())) else {
             return true;
         };
-        let is_to_blame =
-            !self.tables.is_outgrown(owner, held) && held >= limited.available() / NOTABLE_PART;
+        let idle = idle_use(self.connected());
+        let blame = self.tables.blame(owner, held, idle, limited.available());
         let afterwards = Pressure::at(self.used_of(limited) + further, limited.available());
-        room.fits(further) && !(is_to_blame && afterwards > Pressure::None)
+        match (afterwards, blame) {
+            (Pressure::None, _) => true,
+            (Pressure::Critical, _) | (_, Blame::Sole) => false,
+            (_, Blame::Shared) => room.fits(further),
+            (_, Blame::None) => true,
+        }
     }
 
     pub(crate) fn reserve(&self, bytes: usize) -> Reservation {
@@ -399,8 +404,6 @@ fn microseconds(duration: Duration) -> u64 {
 }
 
 const NO_LIMIT: usize = usize::MAX;
-/// Tables with less than this part of the limit are not the cause of a shortage.
-const NOTABLE_PART: usize = 8;
 /// By default, widening then takes at most an eighth of a memory limit.
 const WIDTH_DIVISOR: usize = 2;
 /// 10 GB/s is more than peers can send. A measurement is valid until they could have filled the rest of the limit.

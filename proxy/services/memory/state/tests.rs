@@ -134,21 +134,42 @@ fn a_chosen_budget_stays_under_any_limit() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn large_tables_stop_before_a_shortage_and_small_ones_before_new_clients_lack_room() {
+async fn tables_stop_before_their_own_shortage_and_in_a_burst_only_before_the_limit() {
     let (memory, gauge) = TestGauge::memory();
     let owner = TableOwner::default();
     for (used, held, has_room) in [
         (68, 60, true),
         (69, 60, false),
-        (69, 13, false),
-        (86, 12, true),
-        (88, 3, false),
+        (69, 46, false),
+        (92, 45, true),
+        (96, 3, true),
+        (97, 3, false),
     ] {
         gauge.set_and_wait(percent(used)).await;
         let answer = memory.has_room_for_tables(&owner, percent(held), percent(1));
         assert_eq!(answer, has_room, "{held} % in {used} %");
     }
     assert!(Memory::unlimited(None).has_room_for_tables(&owner, 1 << 30, 1 << 30));
+}
+
+#[tokio::test(start_paused = true)]
+async fn several_leakers_stop_before_new_clients_lack_room_and_a_small_application_goes_on() {
+    for leakers in [vec![60, 20], vec![7; 12]] {
+        let (memory, gauge) = TestGauge::memory();
+        let has_room = |owner, held| memory.has_room_for_tables(owner, percent(held), percent(1));
+        let owners = Vec::from_iter(leakers.iter().map(|_| TableOwner::default()));
+        let innocent = TableOwner::default();
+        for (owner, held) in owners.iter().zip(&leakers) {
+            assert!(has_room(owner, *held));
+        }
+
+        let (last, held) = (owners.last().unwrap(), *leakers.last().unwrap());
+        gauge.set_and_wait(percent(86)).await;
+        assert!(has_room(last, held), "{leakers:?}");
+        gauge.set_and_wait(percent(88)).await;
+        assert!(!has_room(last, held), "{leakers:?}");
+        assert!(has_room(&innocent, 3), "{leakers:?}");
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -169,6 +190,21 @@ async fn smaller_tables_are_not_blamed_for_a_leaker_that_pauses_or_has_just_left
     memory.has_room_for_tables(&TableOwner::default(), percent(50), 0);
     gauge.set_and_wait(percent(72)).await;
     assert!(memory.has_room_for_tables(&innocent, percent(20), 0));
+    gauge.set_and_wait(percent(88)).await;
+    assert!(!memory.has_room_for_tables(&innocent, percent(20), 1));
     advance(super::super::tables::RETURN_TIME).await;
-    assert!(!memory.has_room_for_tables(&innocent, percent(20), 0));
+    assert!(memory.has_room_for_tables(&innocent, percent(20), 1));
+}
+
+#[test]
+fn beside_a_large_idle_fleet_smaller_tables_are_to_blame() {
+    for (idle, held, blame) in [
+        (36, 13, Blame::None),
+        (37, 13, Blame::Sole),
+        (60, 12, Blame::None),
+    ] {
+        let (tables, owner) = (LargeTables::default(), TableOwner::default());
+        let found = tables.blame(&owner, percent(held), percent(idle), LIMIT);
+        assert_eq!(found, blame, "{held} % beside {idle} %");
+    }
 }
