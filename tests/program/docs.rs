@@ -126,8 +126,12 @@ fn the_flood_in_the_readme_has_the_measured_figures() {
         let source = measured.iter().find(|it| it[0] == name).expect(name);
         assert_eq!([&row[1], &row[2]], [&source[1], &source[3]], "{name}");
 
-        let stays = row[3].starts_with("stays") || row[3].starts_with("keeps");
-        assert_eq!(source[4], if stays { "0 %" } else { "100 %" }, "{name}");
+        let cut = match &row[3] {
+            fate if fate.starts_with("stays") => "0 %",
+            fate if fate.contains("for 100 refusals") => "1 %",
+            _ => "100 %",
+        };
+        assert_eq!(source[4], cut, "{name}");
     }
 }
 
