@@ -98,7 +98,7 @@ fn paho_java_5_gets_a_delivery_over_its_own_limit_when_it_has_reconnected() {
 }
 
 #[test]
-fn paho_java_5_goes_on_after_it_has_repeated_a_refused_message_of_qos_2() {
+fn paho_java_5_keeps_sending_after_it_has_repeated_a_refused_message_of_qos_2() {
     let mosquitto = Mosquitto::start("");
     let sidecar = Sidecar::start(mosquitto.address, &["--max-message-size", "2000"]);
     let (mut paho, mut sender) = (Driver::java("paho_java_5"), Driver::go("pahogolang_5"));

@@ -153,7 +153,7 @@ async fn tables_stop_before_their_own_shortage_and_in_a_burst_only_before_the_li
 }
 
 #[tokio::test(start_paused = true)]
-async fn several_leakers_stop_before_new_clients_lack_room_and_a_small_application_goes_on() {
+async fn several_leakers_stop_before_new_clients_lack_room_and_a_small_application_may_grow() {
     for leakers in [vec![60, 20], vec![7; 12]] {
         let (memory, gauge) = TestGauge::memory();
         let has_room = |owner, held| memory.has_room_for_tables(owner, percent(held), percent(1));

@@ -256,7 +256,7 @@ impl SharedSampling {
     }
 
     /// The largest size that is not sampled for the list of the largest messages. A site with few users and addresses
-    /// never fills that list, so small messages must not count for it.
+    /// never fills the list, so messages of up to 8 KiB are always too small.
     #[inline]
     fn too_small_for_list(&self) -> u64 {
         self.least_of_largest.load(Relaxed).max(Meter::MAX_UNNOTED)
