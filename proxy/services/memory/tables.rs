@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::pressure::Pressure;
 use crate::services::lock::lock;
 
 /// Each has megabytes of tables, so they are few.
@@ -24,27 +25,16 @@ struct Entry {
     ended_at: Option<Instant>,
 }
 
-/// The part that a connection's tables have in a shortage.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Blame {
-    /// They are the largest, and a notable part of the limit.
-    Sole,
-    /// They are notable beside larger ones, or the largest of several that are notable together.
-    Shared,
-    /// A burst, a leaker or a large fleet has caused it.
-    None,
-}
-
 impl LargeTables {
-    /// Records the bytes of a connection's tables, and compares them with the others and with the memory limit. `idle`
+    /// Records the bytes of a connection's tables, and returns whether they are the cause of a lasting shortage. `idle`
     /// is what the program and its clients use without large tables and without bytes in flight.
-    pub(super) fn blame(
+    pub(super) fn is_to_blame(
         &self,
         owner: &TableOwner,
         held: usize,
         idle: usize,
         limit: usize,
-    ) -> Blame {
+    ) -> bool {
         let owner = Arc::downgrade(owner.0.get_or_init(Arc::default));
         let now = Instant::now();
         let mut entries = lock(&self.0);
@@ -61,18 +51,10 @@ impl LargeTables {
             ended_at: None,
         });
 
-        let notable = limit / NOTABLE_PART;
         let together: usize = entries.iter().map(|it| it.held).sum();
-        if idle + together < limit / 2 {
-            // Then buffers are the cause. A burst fills most of a well-sized limit, but it passes.
-            Blame::None
-        } else if is_largest && held >= notable {
-            Blame::Sole
-        } else if held >= notable || (is_largest && together >= notable) {
-            Blame::Shared
-        } else {
-            Blame::None
-        }
+        // Otherwise buffers are the cause. A burst fills most of a well-sized limit, but it passes.
+        let is_lasting = Pressure::at(idle + together, limit) > Pressure::None;
+        is_largest && is_lasting && together >= limit / NOTABLE_PART
     }
 }
 

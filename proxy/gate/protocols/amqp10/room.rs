@@ -122,7 +122,7 @@ impl LinkRoom {
 
 impl LinkShare {
     fn weight(self) -> usize {
-        self.capacity * PLACE_BYTES + self.links * LINK_BYTES + self.text_len
+        self.links * LINK_BYTES + self.text_len
     }
 }
 
@@ -130,9 +130,8 @@ const INCLUDED_SESSIONS: usize = 1_024;
 /// A session with many links needs the memory of about ten more for itself.
 const LINKS_FOR_A_SESSION: usize = 16;
 
-/// A link with its two handles, and its place in its session's table.
-const LINK_BYTES: usize = 450;
-const PLACE_BYTES: usize = 16;
+/// A link with its two handles. A free place has no weight, because a link that takes it again needs no further memory.
+const LINK_BYTES: usize = 420;
 const SESSION_BYTES: usize = 1_000;
 /// About 4,000 links. So few are never the reason that memory is short.
 const MAX_UNASKED: usize = 2 << 20;

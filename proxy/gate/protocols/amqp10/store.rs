@@ -8,9 +8,15 @@ use slab::Slab;
 ///
 /// Keys never come from the network, so indexing with an invalid one is a bug, and panics.
 ///
-/// The values are boxed. Otherwise a full table would copy them all, and need twice their memory at once.
+/// The values are kept in chunks. A single table would copy them all when it is full, and need twice their memory at
+/// once. A box for each value would take a tenth more.
 #[derive(Debug)]
-pub(super) struct Store<T, const MAX: usize>(Slab<Box<T>>);
+pub(super) struct Store<T, const MAX: usize> {
+    /// Each has at most `CHUNK` places, and all but the last have that many.
+    chunks: Vec<Slab<T>>,
+    /// The values in all chunks; `len <= MAX`.
+    len: usize,
+}
 
 /// The key of a [`Store`]. The keys of stores with different ceilings cannot be mixed up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,61 +38,83 @@ pub(super) struct LinkId {
 impl<T, const MAX: usize> Store<T, MAX> {
     /// Adds a value; `None` if the store is full.
     pub(super) fn insert(&mut self, value: T) -> Option<Key<MAX>> {
-        if self.0.len() == MAX {
+        if self.len == MAX {
             return None;
         }
         // Most stores never get a second value, so the first one gets no spare room.
-        self.0.reserve_exact(self.next_growth());
-        Some(Key(self.0.insert(Box::new(value))))
+        let (number, growth) = (self.next_chunk(), self.next_growth());
+        if number == self.chunks.len() {
+            self.chunks.reserve_exact(1);
+            self.chunks.push(Slab::new());
+        }
+        let chunk = &mut self.chunks[number];
+        chunk.reserve_exact(growth);
+        self.len += 1;
+        Some(Key(number * CHUNK + chunk.insert(value)))
     }
 
     pub(super) fn remove(&mut self, key: Key<MAX>) -> T {
-        *self.0.remove(key.0)
+        self.len -= 1;
+        self.chunks[key.0 / CHUNK].remove(key.0 % CHUNK)
     }
 
     /// The value of a key that may be outdated.
     pub(super) fn find(&self, key: Key<MAX>) -> Option<&T> {
-        self.0.get(key.0).map(|value| &**value)
+        self.chunks.get(key.0 / CHUNK)?.get(key.0 % CHUNK)
     }
 
     /// The value, if there is exactly one.
     pub(super) fn only(&self) -> Option<&T> {
-        (self.0.len() == 1).then(|| self.values().next())?
+        (self.len == 1).then(|| self.values().next())?
     }
 
-    /// The values for which it has a place. That doubles when it is full, and never shrinks.
+    /// The values for which it has a place. That never shrinks. A chunk grows in four steps from one power of two to
+    /// the next, as in 8, 10, 12, 14, 16.
     pub(super) fn capacity(&self) -> usize {
-        self.0.capacity()
+        self.chunks.iter().map(Slab::capacity).sum()
     }
 
     /// By how much the next [`Store::insert`] raises that.
     pub(super) fn next_growth(&self) -> usize {
-        match self.0.len() == self.capacity() {
-            true => self.capacity().max(1),
-            false => 0,
+        match self.chunks.get(self.next_chunk()) {
+            Some(chunk) if chunk.len() < chunk.capacity() => 0,
+            Some(chunk) => ((1 << chunk.len().ilog2()) / 4).max(1),
+            None => 1,
         }
     }
 
+    /// The number of the chunk for the next value, which may be a new one.
+    fn next_chunk(&self) -> usize {
+        let is_full = |chunk: &&Slab<T>| chunk.len() == CHUNK;
+        self.chunks.iter().take_while(is_full).count()
+    }
+
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.len == 0
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (Key<MAX>, &T)> {
-        self.0.iter().map(|(index, value)| (Key(index), &**value))
+        self.chunks.iter().enumerate().flat_map(|(number, chunk)| {
+            let key = move |index| Key(number * CHUNK + index);
+            chunk.iter().map(move |(index, value)| (key(index), value))
+        })
     }
 
     pub(super) fn values(&self) -> impl Iterator<Item = &T> {
-        self.0.iter().map(|(_, value)| &**value)
+        self.chunks.iter().flatten().map(|(_, value)| value)
     }
 
     pub(super) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
-        self.0.iter_mut().map(|(_, value)| &mut **value)
+        self.chunks.iter_mut().flatten().map(|(_, value)| value)
     }
 }
 
 impl<T, const MAX: usize> Default for Store<T, MAX> {
     fn default() -> Self {
-        Self(Slab::new())
+        Self {
+            chunks: Vec::new(),
+            len: 0,
+        }
     }
 }
 
@@ -100,7 +128,7 @@ impl<T, const MAX: usize> Index<Key<MAX>> for Store<T, MAX> {
 
 impl<T, const MAX: usize> IndexMut<Key<MAX>> for Store<T, MAX> {
     fn index_mut(&mut self, key: Key<MAX>) -> &mut T {
-        self.0.get_mut(key.0).expect("a valid key")
+        &mut self.chunks[key.0 / CHUNK][key.0 % CHUNK]
     }
 }
 
@@ -109,3 +137,39 @@ pub(super) const MAX_SESSIONS: usize = 1 << 17;
 
 /// The most links of a connection, and so of a session. `room` counts them.
 pub(super) const MAX_LINKS: usize = 1 << 22;
+
+/// The most places in a chunk, a power of two. With fewer, the search for a free place would be slow among millions of links.
+const CHUNK: usize = 1 << 12;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_store_grows_in_small_steps_and_announces_them() {
+        let mut store = Store::<usize, MAX_LINKS>::default();
+        for value in 0..3 * CHUNK {
+            let announced = store.capacity() + store.next_growth();
+            assert_eq!(store.insert(value), Some(Key(value)));
+            assert_eq!(store.capacity(), announced);
+            let step = (value.min(CHUNK) / 4).max(1);
+            assert!(announced <= (value + step).min((value + 1).next_power_of_two()));
+        }
+        assert!(store.iter().all(|(key, value)| key.0 == *value));
+    }
+
+    #[test]
+    fn the_free_places_of_all_chunks_are_used_before_a_store_grows() {
+        let mut store = Store::<usize, MAX_LINKS>::default();
+        for value in 0..2 * CHUNK {
+            store.insert(value);
+        }
+        let freed = [Key(7), Key(CHUNK + 8)];
+        for key in freed {
+            assert_eq!(store.remove(key), key.0);
+            assert_eq!(store.find(key), None);
+        }
+        assert_eq!(freed.map(|_| store.insert(0)), freed.map(Some));
+        assert_eq!(store.capacity(), 2 * CHUNK);
+    }
+}

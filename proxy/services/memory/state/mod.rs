@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::room::{IDLE_SOCKETS, PAGE, idle_use, simultaneous_senders};
 use super::stalls::Stalls;
-use super::tables::{Blame, LargeTables, TableOwner};
+use super::tables::{LargeTables, TableOwner};
 use super::{
     Budget, BufferSizes, ChargedBuffers, ClientCost, FirstBuffers, Gauge, MemoryUsage, Permits,
     Pressure, Reservation, Room, Stall,
@@ -230,8 +230,8 @@ impl Memory {
 
     /// Whether a connection whose tables hold so many bytes may add further ones.
     ///
-    /// Without a shortage, all tables may grow. In one, those that have caused it stop first, and the others only just
-    /// before the kernel would kill sizegate.
+    /// A leaker cannot be told from a large application, so all tables may grow while new clients still fit. Then those
+    /// that have caused the shortage stop, and the others only just before the kernel would kill sizegate.
     pub(crate) fn has_room_for_tables(
         &self,
         owner: &TableOwner,
@@ -241,14 +241,11 @@ impl Memory {
         let Some((limited, room)) = self.under_limit().zip(self.room(self.connected())) else {
             return true;
         };
-        let idle = idle_use(self.connected());
-        let blame = self.tables.blame(owner, held, idle, limited.available());
-        let afterwards = Pressure::at(self.used_of(limited) + further, limited.available());
-        match (afterwards, blame) {
-            (Pressure::None, _) => true,
-            (Pressure::Critical, _) | (_, Blame::Sole) => false,
-            (_, Blame::Shared) => room.fits(further),
-            (_, Blame::None) => true,
+        let (idle, limit) = (idle_use(self.connected()), limited.available());
+        match self.tables.is_to_blame(owner, held, idle, limit) {
+            // New clients must still fit after this growth.
+            true => room.fits(2 * further),
+            false => Pressure::at(self.used_of(limited) + further, limit) < Pressure::Critical,
         }
     }
 

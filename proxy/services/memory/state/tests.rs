@@ -134,14 +134,15 @@ fn a_chosen_budget_stays_under_any_limit() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn tables_stop_before_their_own_shortage_and_in_a_burst_only_before_the_limit() {
+async fn tables_grow_while_new_clients_fit_and_in_a_burst_until_just_before_the_limit() {
     let (memory, gauge) = TestGauge::memory();
     let owner = TableOwner::default();
     for (used, held, has_room) in [
-        (68, 60, true),
-        (69, 60, false),
-        (69, 46, false),
-        (92, 45, true),
+        (70, 66, true),
+        (86, 82, true),
+        (87, 83, false),
+        (87, 66, false),
+        (92, 65, true),
         (96, 3, true),
         (97, 3, false),
     ] {
@@ -154,7 +155,7 @@ async fn tables_stop_before_their_own_shortage_and_in_a_burst_only_before_the_li
 
 #[tokio::test(start_paused = true)]
 async fn several_leakers_stop_before_new_clients_lack_room_and_a_small_application_may_grow() {
-    for leakers in [vec![60, 20], vec![7; 12]] {
+    for leakers in [vec![40; 2], vec![7; 12]] {
         let (memory, gauge) = TestGauge::memory();
         let has_room = |owner, held| memory.has_room_for_tables(owner, percent(held), percent(1));
         let owners = Vec::from_iter(leakers.iter().map(|_| TableOwner::default()));
@@ -166,7 +167,7 @@ async fn several_leakers_stop_before_new_clients_lack_room_and_a_small_applicati
         let (last, held) = (owners.last().unwrap(), *leakers.last().unwrap());
         gauge.set_and_wait(percent(86)).await;
         assert!(has_room(last, held), "{leakers:?}");
-        gauge.set_and_wait(percent(88)).await;
+        gauge.set_and_wait(percent(87)).await;
         assert!(!has_room(last, held), "{leakers:?}");
         assert!(has_room(&innocent, 3), "{leakers:?}");
     }
@@ -177,34 +178,31 @@ async fn smaller_tables_are_not_blamed_for_a_leaker_that_pauses_or_has_just_left
     let (memory, gauge) = TestGauge::memory();
     let has_room = |owner, held| memory.has_room_for_tables(owner, percent(held), percent(1));
     let [leaker, innocent, again] = [(); 3].map(|()| TableOwner::default());
-    assert!(memory.has_room_for_tables(&leaker, percent(50), percent(1)));
+    assert!(memory.has_room_for_tables(&leaker, percent(60), percent(1)));
 
-    gauge.set_and_wait(percent(72)).await;
+    gauge.set_and_wait(percent(88)).await;
     assert!(has_room(&innocent, 20));
-    assert!(!memory.has_room_for_tables(&leaker, percent(51), percent(1)));
+    assert!(!memory.has_room_for_tables(&leaker, percent(61), percent(1)));
     drop(leaker);
     assert!(has_room(&innocent, 21));
-    assert!(!has_room(&again, 50));
+    assert!(!has_room(&again, 60));
+}
 
-    let (memory, gauge) = TestGauge::memory();
-    memory.has_room_for_tables(&TableOwner::default(), percent(50), 0);
-    gauge.set_and_wait(percent(72)).await;
-    assert!(memory.has_room_for_tables(&innocent, percent(20), 0));
-    gauge.set_and_wait(percent(88)).await;
-    assert!(!memory.has_room_for_tables(&innocent, percent(20), 1));
+#[tokio::test(start_paused = true)]
+async fn a_leaker_that_has_left_is_forgotten_when_its_memory_has_returned() {
+    let (tables, next) = (LargeTables::default(), TableOwner::default());
+    tables.is_to_blame(&TableOwner::default(), percent(80), 0, LIMIT);
+    let is_next_to_blame = || tables.is_to_blame(&next, percent(20), percent(60), LIMIT);
+    assert!(!is_next_to_blame());
     advance(super::super::tables::RETURN_TIME).await;
-    assert!(memory.has_room_for_tables(&innocent, percent(20), 1));
+    assert!(is_next_to_blame());
 }
 
 #[test]
 fn beside_a_large_idle_fleet_smaller_tables_are_to_blame() {
-    for (idle, held, blame) in [
-        (36, 13, Blame::None),
-        (37, 13, Blame::Sole),
-        (60, 12, Blame::None),
-    ] {
+    for (idle, held, is_to_blame) in [(56, 13, false), (57, 13, true), (75, 12, false)] {
         let (tables, owner) = (LargeTables::default(), TableOwner::default());
-        let found = tables.blame(&owner, percent(held), percent(idle), LIMIT);
-        assert_eq!(found, blame, "{held} % beside {idle} %");
+        let found = tables.is_to_blame(&owner, percent(held), percent(idle), LIMIT);
+        assert_eq!(found, is_to_blame, "{held} % beside {idle} %");
     }
 }

@@ -173,8 +173,8 @@ fn leak(raw: &mut Raw, name_len: usize) -> usize {
 fn links_may_grow_as_far_as_the_memory_has_room_and_few_always_fit() {
     for (room, name_len, expected) in [
         (0, 1, 4_000..5_000),
-        (10 << 20, 1, 20_000..23_000),
-        (10 << 20, 150, 12_000..14_000),
+        (10 << 20, 1, 23_000..26_000),
+        (10 << 20, 150, 13_000..16_000),
     ] {
         let mut raw = Raw::begun(Terms::USUAL.open(), Start::USUAL, None);
         raw.gate.set_room(room);
