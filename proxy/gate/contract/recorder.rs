@@ -45,6 +45,9 @@ pub trait Observer {
     fn has_room_for(&self, _growth: TableGrowth) -> bool {
         true
     }
+
+    /// Learns that tables which have asked for room now hold only so many bytes.
+    fn tables_shrank(&self, _held: usize) {}
 }
 
 /// The memory of a connection's tables, in bytes.
@@ -174,6 +177,11 @@ impl<'a> Recorder<'a> {
     #[cold]
     pub(crate) fn has_room_for(&self, growth: TableGrowth) -> bool {
         self.observer.has_room_for(growth)
+    }
+
+    #[cold]
+    pub(crate) fn tables_shrank(&self, held: usize) {
+        self.observer.tables_shrank(held);
     }
 
     fn show(&mut self, message: &JudgedMessage<'_>) {

@@ -566,6 +566,10 @@ impl Observer for ConnectionRecord {
             .memory
             .has_room_for_tables(&self.tables, growth.held, growth.further)
     }
+
+    fn tables_shrank(&self, held: usize) {
+        self.tables.shrink_to(held);
+    }
 }
 
 impl Drop for ConnectionRecord {

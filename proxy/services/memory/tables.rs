@@ -1,28 +1,25 @@
 //! The connections with large tables, so that a shortage is blamed on the largest of them.
 
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
-use std::time::Duration;
-
-use tokio::time::Instant;
 
 use super::pressure::Pressure;
 use crate::services::lock::lock;
 
-/// Each has megabytes of tables, so they are few.
+/// The bytes of each connection that has asked for room. That takes megabytes of tables, so they are few.
 #[derive(Debug, Default)]
-pub(super) struct LargeTables(Mutex<Vec<Entry>>);
+pub(super) struct LargeTables(Mutex<Vec<Weak<AtomicUsize>>>);
 
-/// Stands for one connection. Dropping it says that the connection has ended.
+/// The bytes of one connection's tables, once it has asked for room. They count until this is dropped.
 #[derive(Debug, Default)]
-pub(crate) struct TableOwner(OnceLock<Arc<()>>);
+pub(crate) struct TableOwner(OnceLock<Arc<AtomicUsize>>);
 
-#[derive(Debug)]
-struct Entry {
-    owner: Weak<()>,
-    /// Its bytes when it last asked for room.
-    held: usize,
-    /// When its end was noticed.
-    ended_at: Option<Instant>,
+impl TableOwner {
+    pub(crate) fn shrink_to(&self, held: usize) {
+        if let Some(known) = self.0.get() {
+            known.store(held, Relaxed);
+        }
+    }
 }
 
 impl LargeTables {
@@ -35,23 +32,20 @@ impl LargeTables {
         idle: usize,
         limit: usize,
     ) -> bool {
-        let owner = Arc::downgrade(owner.0.get_or_init(Arc::default));
-        let now = Instant::now();
         let mut entries = lock(&self.0);
-        entries.retain_mut(|it| match it.owner.strong_count() {
-            0 => now < *it.ended_at.get_or_insert(now) + RETURN_TIME,
-            _ => !it.owner.ptr_eq(&owner),
+        let own = owner.0.get_or_init(|| {
+            let own = Arc::default();
+            entries.push(Arc::downgrade(&own));
+            own
         });
+        own.store(held, Relaxed);
+        entries.retain(|it| it.strong_count() > 0);
 
-        // Without the margin, a leaker that reconnects would get a little further each time.
-        let is_largest = entries.iter().all(|it| it.held < held + held / 4);
-        entries.push(Entry {
-            owner,
-            held,
-            ended_at: None,
-        });
-
-        let together: usize = entries.iter().map(|it| it.held).sum();
+        let sizes = entries.iter().filter_map(Weak::upgrade);
+        let sizes = sizes.map(|it| it.load(Relaxed));
+        // Of several similar leakers, the first one that asks is blamed.
+        let is_largest = sizes.clone().all(|it| it < held + held / 4);
+        let together: usize = sizes.sum();
         // Otherwise buffers are the cause. A burst fills most of a well-sized limit, but it passes.
         let is_lasting = Pressure::at(idle + together, limit) > Pressure::None;
         is_largest && is_lasting && together >= limit / NOTABLE_PART
@@ -60,5 +54,3 @@ impl LargeTables {
 
 /// Tables with less than this part of the limit are not the cause of a shortage.
 const NOTABLE_PART: usize = 8;
-/// Freed tables still count as used memory, until the allocator has returned them to the system.
-pub(super) const RETURN_TIME: Duration = Duration::from_secs(10);

@@ -7,6 +7,7 @@
 //! That many links take gigabytes. So large tables also ask the relay whether its memory has room, step by step. The
 //! answer goes by the measured use, and the weights here only say when to ask.
 
+use super::link::Link;
 use crate::contract::{Ceiling, Recorder, TableGrowth};
 
 #[derive(Debug)]
@@ -19,8 +20,11 @@ pub(super) struct LinkRoom {
     links: usize,
     /// The estimated memory of all sessions and links, in bytes.
     weight: usize,
-    /// The weight up to which it need not ask; `weight <= granted` and `MAX_UNASKED <= granted`.
+    /// The weight up to which it need not ask; `weight <= granted` and `MAX_UNASKED <= granted`. It never falls, so an
+    /// application that only replaces its links or sessions is never closed.
     granted: usize,
+    /// The weight that the relay knows; `reported <= granted`.
+    reported: usize,
 }
 
 /// What the links of a session have taken from a [`LinkRoom`].
@@ -41,6 +45,7 @@ impl LinkRoom {
             links: 0,
             weight: 0,
             granted: MAX_UNASKED,
+            reported: 0,
         }
     }
 
@@ -72,14 +77,18 @@ impl LinkRoom {
     pub(super) fn remove_links(&mut self, removed: LinkShare) {
         self.capacity -= removed.capacity;
         self.links -= removed.links;
-        self.remove_weight(removed.weight());
+        self.weight -= removed.weight();
     }
 
-    /// Frees the room of a session with these links.
-    pub(super) fn remove_session(&mut self, links: LinkShare) {
+    /// Frees the room of a session with these links. Only that frees their places, and so most of their memory.
+    pub(super) fn remove_session(&mut self, links: LinkShare, recorder: &Recorder<'_>) {
         self.sessions -= 1;
         self.remove_links(links);
-        self.remove_weight(SESSION_BYTES);
+        self.weight -= SESSION_BYTES;
+        if self.weight < self.reported {
+            self.reported = self.weight;
+            recorder.tables_shrank(self.weight);
+        }
     }
 
     fn check_fixed_ceiling(&self) -> Result<(), Ceiling> {
@@ -97,32 +106,20 @@ impl LinkRoom {
             return true;
         }
 
-        let further = self.step();
+        // The step grows with the tables, so that of two connections the larger one finds no room first.
+        let further = self.weight / 64;
         self.granted = self.weight + further;
+        self.reported = self.weight;
         recorder.has_room_for(TableGrowth {
             held: self.weight,
             further,
         })
     }
-
-    /// Other connections may use the freed memory, so tables that grow back ask again.
-    fn remove_weight(&mut self, bytes: usize) {
-        self.weight -= bytes;
-        self.granted = self
-            .granted
-            .min(self.weight + 2 * self.step())
-            .max(MAX_UNASKED);
-    }
-
-    /// It grows with the tables, so that of two connections the larger one finds no room first.
-    fn step(&self) -> usize {
-        self.weight / 64
-    }
 }
 
 impl LinkShare {
     fn weight(self) -> usize {
-        self.links * LINK_BYTES + self.text_len
+        self.capacity * PLACE_BYTES + self.links * LINK_BYTES + self.text_len
     }
 }
 
@@ -130,8 +127,10 @@ const INCLUDED_SESSIONS: usize = 1_024;
 /// A session with many links needs the memory of about ten more for itself.
 const LINKS_FOR_A_SESSION: usize = 16;
 
-/// A link with its two handles. A free place has no weight, because a link that takes it again needs no further memory.
-const LINK_BYTES: usize = 420;
+/// A link's place in its session's table.
+const PLACE_BYTES: usize = size_of::<Link>();
+/// Its two handles, and what the allocator adds to its name and its address.
+const LINK_BYTES: usize = 100;
 const SESSION_BYTES: usize = 1_000;
 /// About 4,000 links. So few are never the reason that memory is short.
 const MAX_UNASKED: usize = 2 << 20;

@@ -68,8 +68,8 @@ impl<T, const MAX: usize> Store<T, MAX> {
         (self.len == 1).then(|| self.values().next())?
     }
 
-    /// The values for which it has a place. That never shrinks. A chunk grows in four steps from one power of two to
-    /// the next, as in 8, 10, 12, 14, 16.
+    /// The values for which it has a place. A full chunk doubles, and none shrinks. With smaller steps, the
+    /// allocator would keep freed blocks of each size.
     pub(super) fn capacity(&self) -> usize {
         self.chunks.iter().map(Slab::capacity).sum()
     }
@@ -78,7 +78,7 @@ impl<T, const MAX: usize> Store<T, MAX> {
     pub(super) fn next_growth(&self) -> usize {
         match self.chunks.get(self.next_chunk()) {
             Some(chunk) if chunk.len() < chunk.capacity() => 0,
-            Some(chunk) => ((1 << chunk.len().ilog2()) / 4).max(1),
+            Some(chunk) => chunk.capacity(),
             None => 1,
         }
     }
@@ -139,21 +139,21 @@ pub(super) const MAX_SESSIONS: usize = 1 << 17;
 pub(super) const MAX_LINKS: usize = 1 << 22;
 
 /// The most places in a chunk, a power of two. With fewer, the search for a free place would be slow among millions of links.
-const CHUNK: usize = 1 << 12;
+const CHUNK: usize = 1 << 10;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_store_grows_in_small_steps_and_announces_them() {
+    fn a_store_doubles_only_its_last_chunk_and_announces_that() {
         let mut store = Store::<usize, MAX_LINKS>::default();
         for value in 0..3 * CHUNK {
             let announced = store.capacity() + store.next_growth();
             assert_eq!(store.insert(value), Some(Key(value)));
             assert_eq!(store.capacity(), announced);
-            let step = (value.min(CHUNK) / 4).max(1);
-            assert!(announced <= (value + step).min((value + 1).next_power_of_two()));
+            let in_last_chunk = (value % CHUNK + 1).next_power_of_two();
+            assert_eq!(announced, value / CHUNK * CHUNK + in_last_chunk);
         }
         assert!(store.iter().all(|(key, value)| key.0 == *value));
     }

@@ -173,29 +173,27 @@ async fn several_leakers_stop_before_new_clients_lack_room_and_a_small_applicati
     }
 }
 
-#[tokio::test(start_paused = true)]
-async fn smaller_tables_are_not_blamed_for_a_leaker_that_pauses_or_has_just_left() {
-    let (memory, gauge) = TestGauge::memory();
-    let has_room = |owner, held| memory.has_room_for_tables(owner, percent(held), percent(1));
-    let [leaker, innocent, again] = [(); 3].map(|()| TableOwner::default());
-    assert!(memory.has_room_for_tables(&leaker, percent(60), percent(1)));
-
-    gauge.set_and_wait(percent(88)).await;
-    assert!(has_room(&innocent, 20));
-    assert!(!memory.has_room_for_tables(&leaker, percent(61), percent(1)));
-    drop(leaker);
-    assert!(has_room(&innocent, 21));
-    assert!(!has_room(&again, 60));
+#[test]
+fn smaller_tables_are_not_blamed_beside_a_leaker_that_pauses() {
+    let (tables, [leaker, innocent]) = (LargeTables::default(), <[TableOwner; 2]>::default());
+    let is_to_blame = |owner, held| tables.is_to_blame(owner, percent(held), 0, LIMIT);
+    assert!(!is_to_blame(&leaker, 60));
+    assert!(!is_to_blame(&innocent, 20));
+    assert!(is_to_blame(&leaker, 61));
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_leaker_that_has_left_is_forgotten_when_its_memory_has_returned() {
-    let (tables, next) = (LargeTables::default(), TableOwner::default());
-    tables.is_to_blame(&TableOwner::default(), percent(80), 0, LIMIT);
-    let is_next_to_blame = || tables.is_to_blame(&next, percent(20), percent(60), LIMIT);
-    assert!(!is_next_to_blame());
-    advance(super::super::tables::RETURN_TIME).await;
-    assert!(is_next_to_blame());
+#[test]
+fn tables_that_were_freed_cause_no_shortage() {
+    let (tables, growing) = (LargeTables::default(), TableOwner::default());
+    let is_to_blame = |owner: &_, held| tables.is_to_blame(owner, percent(held), 0, LIMIT);
+    let frees: [fn(&mut TableOwner); 2] = [|it| it.shrink_to(0), |it| *it = TableOwner::default()];
+    for free in frees {
+        let mut job = TableOwner::default();
+        is_to_blame(&job, 40);
+        assert!(is_to_blame(&growing, 40));
+        free(&mut job);
+        assert!(!is_to_blame(&growing, 40));
+    }
 }
 
 #[test]

@@ -69,7 +69,9 @@ impl Connection {
 
         if self.with_session(at, |session, cx| session.end(from, cx, recorder)) {
             let session = self.sessions.remove(at);
-            self.shared.room.remove_session(session.link_share());
+            self.shared
+                .room
+                .remove_session(session.link_share(), recorder);
             self.shared.unsettled -= session.unsettled();
         } else if !self.sessions[at].has_begun(from.other()) {
             let abandoned = &mut self.sides.of_mut(from).abandoned;

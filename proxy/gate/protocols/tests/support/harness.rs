@@ -4,6 +4,7 @@
 #[path = "transcript.rs"]
 mod transcript;
 
+use std::cell::Cell;
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
@@ -37,6 +38,7 @@ struct RefusalLog {
     hints: Vec<Hints>,
     /// The most bytes that the tables of the gate may take.
     room: Option<usize>,
+    known_tables: Cell<usize>,
 }
 
 impl Observer for RefusalLog {
@@ -51,8 +53,13 @@ impl Observer for RefusalLog {
     }
 
     fn has_room_for(&self, growth: TableGrowth) -> bool {
+        self.known_tables.set(growth.held);
         self.room
             .is_none_or(|room| growth.held + growth.further <= room)
+    }
+
+    fn tables_shrank(&self, held: usize) {
+        self.known_tables.set(held);
     }
 }
 
@@ -121,6 +128,11 @@ impl Harness {
     /// Allows the tables of the gate so many bytes.
     pub(crate) fn set_room(&mut self, bytes: usize) {
         self.log.room = Some(bytes);
+    }
+
+    /// The bytes of its tables, as the gate has last reported them.
+    pub(crate) fn known_tables(&self) -> usize {
+        self.log.known_tables.get()
     }
 
     /// The hints of each refusal so far.

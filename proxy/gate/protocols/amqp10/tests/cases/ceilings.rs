@@ -198,8 +198,24 @@ fn links_that_come_and_go_need_no_further_room() {
     for link in &links {
         raw.passes(Client, &detach(CLIENT, link.handle));
         raw.passes(Broker, &detach(BROKER, at_broker(link.handle)));
-        raw.attach(link);
     }
+    links.iter().for_each(|it| raw.attach(it));
+}
+
+#[test]
+fn the_end_of_a_large_session_is_reported_and_its_successor_needs_no_further_room() {
+    let mut raw = Raw::begun(Terms::USUAL.open(), Start::USUAL, None);
+    let links = Vec::from_iter((0..10_000).map(|it| link("l", Handle(it), Role::Sender)));
+    links.iter().for_each(|it| raw.attach(it));
+    assert!(raw.gate.known_tables() > 4_000_000);
+
+    raw.gate.set_room(0);
+    raw.passes(Client, &end(CLIENT));
+    raw.passes(Broker, &end(BROKER));
+    assert_eq!(raw.gate.known_tables(), 0);
+    raw.passes(Client, &begin(CLIENT, None, 1));
+    raw.passes(Broker, &begin(BROKER, Some(CLIENT), 1));
+    links.iter().for_each(|it| raw.attach(it));
 }
 
 #[test]
