@@ -223,7 +223,7 @@ impl Session {
                 .deliveries
                 .broker
                 .translator
-                .as_ref()
+                .as_deref()
                 .is_some_and(Translator::differs)
         {
             return;

@@ -78,8 +78,8 @@ struct Deliveries {
     window: Window,
     /// Pre-settled deliveries that the receiver has not settled.
     unsettled: Unsettled,
-    /// Translates their ids, once the two sides have different ones.
-    translator: Option<Translator>,
+    /// Translates their ids, once the two sides have different ones. Few sessions need that, so it is boxed.
+    translator: Option<Box<Translator>>,
 }
 
 impl Session {
@@ -190,7 +190,7 @@ impl Session {
 
     /// Whether a close would take no outcome away from this sender.
     pub(super) fn is_settled(&self, from: Side) -> bool {
-        let translator = self.deliveries.of(from).translator.as_ref();
+        let translator = self.deliveries.of(from).translator.as_deref();
         translator.is_none_or(Translator::is_settled)
             && self.rollbacks.is_empty()
             && self.unsettled() == 0
@@ -262,6 +262,7 @@ impl Deliveries {
 
     /// Starts to translate ids with this delivery, unless that has started already.
     fn number_from(&mut self, id: u32) -> &mut Translator {
-        self.translator.get_or_insert_with(|| Translator::new(id))
+        self.translator
+            .get_or_insert_with(|| Box::new(Translator::new(id)))
     }
 }
