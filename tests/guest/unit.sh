@@ -1,13 +1,12 @@
 # shellcheck shell=bash
 # Scenes for the systemd unit; see `play`.
 
-# start_fails_with REGEX: a restart of the running service fails, as does a start, and the status shows the cause.
+# start_fails_with REGEX: a restart of the running service fails, as does a start, and the guide's command shows the cause.
 start_fails_with() {
     fails systemctl restart sizegate
     fails systemctl start sizegate
     eventually prints "$1" log --priority err
-    # The status also lists the command line, so this looks only at its lines from the log.
-    eventually prints "sizegate\[[0-9]+\]: .*$1" systemctl status --full sizegate
+    prints "sizegate\[[0-9]+\]: .*$1" follow guide/protect-a-broker journalctl
 }
 
 # systemd's default would give up after five starts.
