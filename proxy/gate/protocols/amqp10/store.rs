@@ -164,12 +164,11 @@ mod tests {
         for value in 0..2 * CHUNK {
             store.insert(value);
         }
-        let freed = [Key(7), Key(CHUNK + 8)];
-        for key in freed {
+        for key in [Key(7), Key(CHUNK + 8)] {
             assert_eq!(store.remove(key), key.0);
             assert_eq!(store.find(key), None);
+            assert_eq!(store.insert(0), Some(key));
         }
-        assert_eq!(freed.map(|_| store.insert(0)), freed.map(Some));
         assert_eq!(store.capacity(), 2 * CHUNK);
     }
 }
