@@ -106,8 +106,8 @@ impl LinkRoom {
             return true;
         }
 
-        // The step grows with the tables, so that of two connections the larger one finds no room first.
-        let further = self.weight / 64;
+        // With a larger step, an application would be closed for room that it may never need.
+        let further = self.weight / 512;
         self.granted = self.weight + further;
         self.reported = self.weight;
         recorder.has_room_for(TableGrowth {

@@ -243,8 +243,7 @@ impl Memory {
         };
         let (idle, limit) = (idle_use(self.connected()), limited.available());
         match self.tables.is_to_blame(owner, held, idle, limit) {
-            // New clients must still fit after this growth.
-            true => room.fits(2 * further),
+            true => room.fits(further),
             false => Pressure::at(self.used_of(limited) + further, limit) < Pressure::Critical,
         }
     }

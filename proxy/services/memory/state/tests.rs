@@ -139,9 +139,9 @@ async fn tables_grow_while_new_clients_fit_and_in_a_burst_until_just_before_the_
     let owner = TableOwner::default();
     for (used, held, has_room) in [
         (70, 66, true),
-        (86, 82, true),
-        (87, 83, false),
-        (87, 66, false),
+        (87, 83, true),
+        (88, 84, false),
+        (88, 66, false),
         (92, 65, true),
         (96, 3, true),
         (97, 3, false),
@@ -165,9 +165,9 @@ async fn several_leakers_stop_before_new_clients_lack_room_and_a_small_applicati
         }
 
         let (last, held) = (owners.last().unwrap(), *leakers.last().unwrap());
-        gauge.set_and_wait(percent(86)).await;
-        assert!(has_room(last, held), "{leakers:?}");
         gauge.set_and_wait(percent(87)).await;
+        assert!(has_room(last, held), "{leakers:?}");
+        gauge.set_and_wait(percent(88)).await;
         assert!(!has_room(last, held), "{leakers:?}");
         assert!(has_room(&innocent, 3), "{leakers:?}");
     }
