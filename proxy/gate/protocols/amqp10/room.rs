@@ -5,7 +5,7 @@
 //! few links.
 //!
 //! That many links take gigabytes. So large tables also ask the relay whether its memory has room, step by step. The
-//! answer goes by the measured use, and the weights here only say when to ask.
+//! answer goes by the measured use, and the weights here say when to ask, and whose tables are the largest.
 
 use super::link::Link;
 use crate::contract::{Ceiling, Recorder, TableGrowth};

@@ -41,21 +41,21 @@ impl<T, const MAX: usize> Store<T, MAX> {
         if self.len == MAX {
             return None;
         }
-        // Most stores never get a second value, so the first one gets no spare room.
         let (number, growth) = (self.next_chunk(), self.next_growth());
+        // Most stores never get a second value, so the first one gets no spare room.
         if number == self.chunks.len() {
             self.chunks.reserve_exact(1);
             self.chunks.push(Slab::new());
         }
-        let chunk = &mut self.chunks[number];
-        chunk.reserve_exact(growth);
         self.len += 1;
+        let chunk = self.chunk_mut(number);
+        chunk.reserve_exact(growth);
         Some(Key(number * CHUNK + chunk.insert(value)))
     }
 
     pub(super) fn remove(&mut self, key: Key<MAX>) -> T {
         self.len -= 1;
-        self.chunks[key.0 / CHUNK].remove(key.0 % CHUNK)
+        self.chunk_mut(key.0 / CHUNK).remove(key.0 % CHUNK)
     }
 
     /// The value of a key that may be outdated.
@@ -87,6 +87,10 @@ impl<T, const MAX: usize> Store<T, MAX> {
     fn next_chunk(&self) -> usize {
         let is_full = |chunk: &&Slab<T>| chunk.len() == CHUNK;
         self.chunks.iter().take_while(is_full).count()
+    }
+
+    fn chunk_mut(&mut self, number: usize) -> &mut Slab<T> {
+        self.chunks.get_mut(number).expect("a valid key")
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -128,7 +132,8 @@ impl<T, const MAX: usize> Index<Key<MAX>> for Store<T, MAX> {
 
 impl<T, const MAX: usize> IndexMut<Key<MAX>> for Store<T, MAX> {
     fn index_mut(&mut self, key: Key<MAX>) -> &mut T {
-        &mut self.chunks[key.0 / CHUNK][key.0 % CHUNK]
+        let chunk = self.chunk_mut(key.0 / CHUNK);
+        chunk.get_mut(key.0 % CHUNK).expect("a valid key")
     }
 }
 
@@ -138,7 +143,8 @@ pub(super) const MAX_SESSIONS: usize = 1 << 17;
 /// The most links of a connection, and so of a session. `room` counts them.
 pub(super) const MAX_LINKS: usize = 1 << 22;
 
-/// The most places in a chunk, a power of two. With fewer, the search for a free place would be slow among millions of links.
+/// The most places in a chunk, a power of two. With fewer, the search for a free place would be slow among
+/// millions of links.
 const CHUNK: usize = 1 << 10;
 
 #[cfg(test)]
