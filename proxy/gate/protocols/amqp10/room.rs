@@ -5,7 +5,8 @@
 //! few links.
 //!
 //! That many links take gigabytes. So large tables also ask the relay whether its memory has room, step by step. The
-//! answer goes by the measured use, and the weights here say when to ask, and whose tables are the largest.
+//! answer goes by the measured use, and the weights here are estimates. They decide when to ask, and they let the relay
+//! compare the connections.
 
 use super::link::Link;
 use crate::contract::{Ceiling, Recorder, TableGrowth};
@@ -106,7 +107,8 @@ impl LinkRoom {
             return true;
         }
 
-        // With a larger step, an application would be closed for room that it may never need.
+        // The step grows with the tables, so that large ones rarely ask. With a larger step, an application would be
+        // closed for room that it may never need.
         let further = self.weight / 512;
         self.granted = self.weight + further;
         self.reported = self.weight;

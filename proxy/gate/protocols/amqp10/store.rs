@@ -68,8 +68,8 @@ impl<T, const MAX: usize> Store<T, MAX> {
         (self.len == 1).then(|| self.values().next())?
     }
 
-    /// The values for which it has a place. A full chunk doubles, and none shrinks. With smaller steps, the
-    /// allocator would keep freed blocks of each size.
+    /// The values for which it has a place. A full chunk doubles, and none shrinks. With smaller steps, many small
+    /// stores that grow in turn take up to a third more memory.
     pub(super) fn capacity(&self) -> usize {
         self.chunks.iter().map(Slab::capacity).sum()
     }

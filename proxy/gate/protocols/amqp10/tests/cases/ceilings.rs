@@ -188,11 +188,17 @@ fn links_may_grow_as_far_as_the_memory_has_room_and_few_always_fit() {
     }
 }
 
-#[test]
-fn links_that_come_and_go_need_no_further_room() {
+/// A session with so many links that it has asked for room.
+fn large_session() -> (Raw, Vec<Attach<'static>>) {
     let mut raw = Raw::begun(Terms::USUAL.open(), Start::USUAL, None);
     let links = Vec::from_iter((0..10_000).map(|it| link("l", Handle(it), Role::Sender)));
     links.iter().for_each(|it| raw.attach(it));
+    (raw, links)
+}
+
+#[test]
+fn links_that_come_and_go_need_no_further_room() {
+    let (mut raw, links) = large_session();
 
     raw.gate.set_room(0);
     for link in &links {
@@ -204,9 +210,7 @@ fn links_that_come_and_go_need_no_further_room() {
 
 #[test]
 fn the_end_of_a_large_session_is_reported_and_its_successor_needs_no_further_room() {
-    let mut raw = Raw::begun(Terms::USUAL.open(), Start::USUAL, None);
-    let links = Vec::from_iter((0..10_000).map(|it| link("l", Handle(it), Role::Sender)));
-    links.iter().for_each(|it| raw.attach(it));
+    let (mut raw, links) = large_session();
     assert!(raw.gate.known_tables() > 4_000_000);
 
     raw.gate.set_room(0);
