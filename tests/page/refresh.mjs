@@ -66,13 +66,13 @@ pageTest("selecting a name with the mouse does not open it", async (visit, page)
 pageTest("a paused or hidden page does not ask", async (visit, page) => {
   await visit.open();
   await page.click("text='Pause'");
-  visit.report.connections = 777;
+  visit.report.connections = 678;
   await page.clock.runFor(20_000);
   assert.equal((await visit.requests()).length, 1);
   await visit.has("#freshness", "paused, 20 s old");
   assert.ok(await page.isHidden("#outage"));
   await page.click("text='Resume'");
-  await visit.shows("#state", "777");
+  await visit.shows("#state", /678\s*the broker answers/);
 
   // A headless browser never hides a tab.
   const setHidden = (/** @type {boolean} */ isHidden) => page.evaluate(value => {
