@@ -595,6 +595,28 @@ const EVERY_MESSAGE: u64 = 1;
 mod tests {
     use super::*;
     use crate::relay::tests::FixedGate;
+    use crate::services::memory::tests::{TestGauge, percent};
+
+    #[tokio::test(start_paused = true)]
+    async fn tables_that_have_shrunk_no_longer_count_against_another_connection() {
+        let (memory, gauge) = TestGauge::memory();
+        let services = Arc::new(Services {
+            memory: Arc::new(memory),
+            ..Services::new(&[], &[], &[]).expect("metrics")
+        });
+        let peer = SocketAddr::from(([127, 0, 0, 1], 1));
+        let [job, growing] = [1, 2].map(|number| ConnectionRecord::new(&services, number, peer));
+        let growth = || TableGrowth {
+            held: percent(40),
+            further: 1,
+        };
+        assert!(job.has_room_for(growth()));
+
+        gauge.set_and_wait(percent(89)).await;
+        assert!(!growing.has_room_for(growth()));
+        job.tables_shrank(0);
+        assert!(growing.has_room_for(growth()));
+    }
 
     #[test]
     fn the_side_that_sent_a_close_ended_the_connection() {
