@@ -3,12 +3,14 @@
 use std::fs::File;
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::ops::Range;
 use std::process::Command;
 
+use crate::support::amqp10::{self, Link};
 use crate::support::mqtt::{Connect, Version, sized_publish};
 use crate::support::{
-    AsClient, Certificates, Conversation, FakeBroker, Sidecar, expect_quiet, pass, program,
-    raise_descriptor_limit,
+    AsClient, Certificates, Conversation, FakeBroker, Peer, Sidecar, expect_quiet, field, pass,
+    program, raise_descriptor_limit,
 };
 
 /// A cgroup with a limit of 4 GB, as a folder. The kernel does not know it, so this works with either version of cgroups.
@@ -165,6 +167,50 @@ fn at_the_limit_itself_even_a_slow_reader_is_closed() {
     let _ = broker.socket().write_all(&message[100_000..]);
     assert!((0..50).any(|_| broker.socket().write_all(&message).is_err()));
     sidecar.nth_line("stalled connection closed", 1);
+}
+
+#[test]
+fn two_instances_keep_their_links_in_a_shortage_and_one_that_fills_the_memory_alone_is_closed() {
+    let group = Group::new();
+    group.set("memory.max", 32_000_000);
+    let conversation = group.start(&["--max-message-size=1Mi", "--linger=1s"]);
+    let sidecar = &conversation.sidecar;
+    let mut instances = [(); 2].map(|()| conversation.greeted("amqp10"));
+    group.charge(28_500_000);
+    sidecar.metric_becomes(PRESSURE, &[], 2.0);
+    for (client, broker) in &mut instances {
+        attach(client, broker, 1..30_000);
+    }
+
+    let [(mut client, mut broker), (leaker, mut its_broker)] = instances;
+    let mut socket = leaker.socket();
+    std::thread::scope(|scope| {
+        scope.spawn(|| socket.write_all(&attaches(30_000..60_000)));
+        its_broker.read_to_the_end();
+    });
+    drop((leaker, its_broker));
+    let closed = sidecar.nth_line("ceiling exceeded", 1);
+    assert_eq!(closed["ceiling"], "links");
+
+    let lines = sidecar.log_lines().into_iter();
+    let named = lines.filter(|it| field(it, "message") == "links take much memory");
+    let named = Vec::from_iter(named.map(|it| it["connection"].clone()));
+    assert_eq!(named, [1, 2]);
+    assert_eq!(closed["connection"], 2);
+    attach(&mut client, &mut broker, 30_000..30_100);
+}
+
+/// The client attaches a consumer for each of these handles, and the broker gets them all.
+fn attach(client: &mut Peer, broker: &mut Peer, handles: Range<u32>) {
+    for first in handles.clone().step_by(100) {
+        let batch = attaches(first..handles.end.min(first + 100));
+        pass(client, broker, &batch, "attaches");
+    }
+}
+
+fn attaches(handles: Range<u32>) -> Vec<u8> {
+    let address = "q";
+    Vec::from_iter(handles.flat_map(|handle| amqp10::attach_receiver(Link { handle, address })))
 }
 
 #[test]

@@ -42,12 +42,9 @@ pub trait Observer {
     }
 
     /// Whether the memory has room for large tables of the connection to grow. If not, they have reached their ceiling.
-    fn has_room_for(&self, _growth: TableGrowth) -> bool {
+    fn has_room_for(&mut self, _growth: TableGrowth) -> bool {
         true
     }
-
-    /// Learns that tables which have asked for room now hold only so many bytes.
-    fn tables_shrank(&self, _held: usize) {}
 }
 
 /// The memory of a connection's tables, in bytes.
@@ -175,13 +172,8 @@ impl<'a> Recorder<'a> {
 
     /// See [`Observer::has_room_for`].
     #[cold]
-    pub(crate) fn has_room_for(&self, growth: TableGrowth) -> bool {
+    pub(crate) fn has_room_for(&mut self, growth: TableGrowth) -> bool {
         self.observer.has_room_for(growth)
-    }
-
-    #[cold]
-    pub(crate) fn tables_shrank(&self, held: usize) {
-        self.observer.tables_shrank(held);
     }
 
     fn show(&mut self, message: &JudgedMessage<'_>) {

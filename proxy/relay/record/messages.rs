@@ -25,6 +25,8 @@ pub(super) enum Unlogged {
     NotAccepted(NotAccepted),
     ControlOverLimit(ControlExcess),
     Malformed(Side, String),
+    /// The bytes of tables that grow during a shortage of memory.
+    LargeTables(usize),
 }
 
 impl Unlogged {
@@ -47,6 +49,7 @@ impl Unlogged {
                 add(RefusalEvent::Dropped(lost));
             }
             Self::Permitted(line) => line.log(fields),
+            Self::LargeTables(bytes) => telemetry::large_tables(fields, bytes),
             Self::NotAccepted(lost) => {
                 if lost.outcome == "dropped" {
                     problems.add_dropped(fields, lost.address.as_deref(), lost.messages);

@@ -30,7 +30,7 @@ use self::tracer::Tracer;
 use super::admission::Obstacle;
 use super::closing::{Closing, RelayEnding};
 use crate::services::Services;
-use crate::services::memory::TableOwner;
+use crate::services::memory::TableRoom;
 use crate::services::names::ConnectionFields;
 use crate::services::telemetry::{
     self, ActiveConnection, ClosedBy, ConnectionSummary, Incident, MessageLine, Milestone,
@@ -61,12 +61,13 @@ pub(super) struct ConnectionRecord {
     unlogged: Vec<Unlogged>,
     /// Faults of the peers, and lost pre-settled messages. They are logged after `unlogged`.
     faults: Vec<Unlogged>,
-    tables: TableOwner,
     notices: NoticeState,
     broker: BrokerEvidence,
     tracer: Tracer,
     /// Whether the client has a loopback address, but has dialled another one.
     is_behind_mesh: bool,
+    /// Whether the log has named the connection for the size of its tables.
+    has_large_tables: bool,
     /// Whether the end of the connection has been counted.
     is_closed: bool,
 }
@@ -118,11 +119,11 @@ impl ConnectionRecord {
             traffic: ConnectionTraffic::default(),
             unlogged: Vec::new(),
             faults: Vec::new(),
-            tables: TableOwner::default(),
             notices: NoticeState::default(),
             broker: BrokerEvidence::default(),
             tracer: Tracer::new(),
             is_behind_mesh: false,
+            has_large_tables: false,
             is_closed: false,
         })
     }
@@ -561,14 +562,13 @@ impl Observer for ConnectionRecord {
         self.faults.push(Unlogged::ControlOverLimit(excess));
     }
 
-    fn has_room_for(&self, growth: TableGrowth) -> bool {
-        self.services
-            .memory
-            .has_room_for_tables(&self.tables, growth.held, growth.further)
-    }
-
-    fn tables_shrank(&self, held: usize) {
-        self.tables.shrink_to(held);
+    fn has_room_for(&mut self, TableGrowth { held, further }: TableGrowth) -> bool {
+        let room = self.services.memory.room_for_tables(held, further);
+        if room == TableRoom::Scarce && !self.has_large_tables {
+            self.has_large_tables = true;
+            self.faults.push(Unlogged::LargeTables(held));
+        }
+        room != TableRoom::Exhausted
     }
 }
 
@@ -595,28 +595,6 @@ const EVERY_MESSAGE: u64 = 1;
 mod tests {
     use super::*;
     use crate::relay::tests::FixedGate;
-    use crate::services::memory::tests::{TestGauge, percent};
-
-    #[tokio::test(start_paused = true)]
-    async fn tables_that_have_shrunk_no_longer_count_against_another_connection() {
-        let (memory, gauge) = TestGauge::memory();
-        let services = Arc::new(Services {
-            memory: Arc::new(memory),
-            ..Services::new(&[], &[], &[]).expect("metrics")
-        });
-        let peer = SocketAddr::from(([127, 0, 0, 1], 1));
-        let [job, growing] = [1, 2].map(|number| ConnectionRecord::new(&services, number, peer));
-        let growth = || TableGrowth {
-            held: percent(40),
-            further: 1,
-        };
-        assert!(job.has_room_for(growth()));
-
-        gauge.set_and_wait(percent(89)).await;
-        assert!(!growing.has_room_for(growth()));
-        job.tables_shrank(0);
-        assert!(growing.has_room_for(growth()));
-    }
 
     #[test]
     fn the_side_that_sent_a_close_ended_the_connection() {

@@ -4,7 +4,7 @@
 //! for all connections. Each direction of a connection has small buffers, and borrows larger ones from the `budget`
 //! while its receiver keeps up (`socket_buffers`). `permits` bounds the clients that hold large TLS records. `stalls`
 //! lists the connections that are closed first, and `room` decides whether another client fits, and with which window it
-//! begins. `tables` finds the connection with the largest tables. `heap` returns freed memory to the system.
+//! begins. `tables` decides whether large tables may grow. `heap` returns freed memory to the system.
 
 mod budget;
 mod container;
@@ -31,4 +31,4 @@ pub(crate) use run_queue::RunQueue;
 pub(crate) use socket_buffers::{BufferSizes, ReceiverKind, Resize, SinkFacts, SourceFacts};
 pub(crate) use stalls::Stall;
 pub(crate) use state::Memory;
-pub(crate) use tables::TableOwner;
+pub(crate) use tables::TableRoom;

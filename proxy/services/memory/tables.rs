@@ -1,56 +1,48 @@
-//! The connections with large tables, so that a shortage is blamed on the largest of them.
+//! Whether the large tables of a connection may grow.
+//!
+//! A leaker cannot be told from a large application. So a connection loses its room early only if it fills the memory by
+//! itself. A shortage with several causes may pass: a burst ends, and the old instance of an application leaves when the
+//! new one is ready.
 
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, OnceLock, Weak};
+use super::room::idle_use;
+use super::{Pressure, Room};
 
-use super::pressure::Pressure;
-use crate::services::lock::lock;
+/// The answer to tables that want to grow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TableRoom {
+    Enough,
+    /// They may grow, but are a notable part of a shortage. The operator should learn whose they are.
+    Scarce,
+    Exhausted,
+}
 
-/// The bytes of each connection that has asked for room. That takes megabytes of tables, so they are few.
-#[derive(Debug, Default)]
-pub(super) struct LargeTables(Mutex<Vec<Weak<AtomicUsize>>>);
+/// The memory of a process with a limit.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Occupancy {
+    pub(super) limit: usize,
+    pub(super) used: usize,
+    pub(super) connected: usize,
+    pub(super) room: Room,
+}
 
-/// The bytes of one connection's tables, once it has asked for room. They count until this is dropped.
-#[derive(Debug, Default)]
-pub(crate) struct TableOwner(OnceLock<Arc<AtomicUsize>>);
-
-impl TableOwner {
-    pub(crate) fn shrink_to(&self, held: usize) {
-        if let Some(known) = self.0.get() {
-            known.store(held, Relaxed);
+impl Occupancy {
+    /// The room for further bytes of tables that hold so many.
+    pub(super) fn room_for_tables(self, held: usize, further: usize) -> TableRoom {
+        let lasting = held + idle_use(self.connected);
+        let fills_memory = held > self.limit / 2 && lasting >= self.limit / 100 * FILLED_PERCENT;
+        match Pressure::at(self.used + further, self.limit) {
+            // Nothing is read at that level, and the kernel would soon kill sizegate.
+            Pressure::Critical => TableRoom::Exhausted,
+            _ if fills_memory && !self.room.fits(further) => TableRoom::Exhausted,
+            Pressure::None => TableRoom::Enough,
+            _ if held < self.limit / NOTABLE_PART => TableRoom::Enough,
+            _ => TableRoom::Scarce,
         }
     }
 }
 
-impl LargeTables {
-    /// Records the bytes of a connection's tables, and returns whether they are the cause of a lasting shortage. `idle`
-    /// is what the program and its clients use without large tables and without bytes in flight.
-    pub(super) fn is_to_blame(
-        &self,
-        owner: &TableOwner,
-        held: usize,
-        idle: usize,
-        limit: usize,
-    ) -> bool {
-        let mut entries = lock(&self.0);
-        let own = owner.0.get_or_init(|| {
-            let own = Arc::default();
-            entries.push(Arc::downgrade(&own));
-            own
-        });
-        own.store(held, Relaxed);
-        entries.retain(|it| it.strong_count() > 0);
-
-        let sizes = entries.iter().filter_map(Weak::upgrade);
-        let sizes = sizes.map(|it| it.load(Relaxed));
-        // Of several similar leakers, the first one that asks is blamed.
-        let is_largest = sizes.clone().all(|it| it < held + held / 4);
-        let together: usize = sizes.sum();
-        // Otherwise buffers are the cause. A burst fills most of a well-sized limit, but it passes.
-        let is_lasting = Pressure::at(idle + together, limit) > Pressure::None;
-        is_largest && is_lasting && together >= limit / NOTABLE_PART
-    }
-}
-
+/// Tables and idle clients that take this part of the limit leave new clients little room even without a burst. It is
+/// below the 88 % at which those are turned away, because both sizes are estimates.
+const FILLED_PERCENT: usize = 80;
 /// Tables with less than this part of the limit are not the cause of a shortage.
 const NOTABLE_PART: usize = 8;

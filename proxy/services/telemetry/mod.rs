@@ -43,7 +43,7 @@ pub(crate) use registry::{MetricRegistry, OTHER, UNKNOWN};
 pub(crate) use report::closed_with_loss;
 pub use report::{ConnectionSummary, panicked};
 pub(crate) use selector::{selector_for, verified_selector_for};
-pub(crate) use shortage::MemoryLimit;
+pub(crate) use shortage::{MemoryLimit, large_tables};
 
 #[cfg(test)]
 pub(crate) mod tests;

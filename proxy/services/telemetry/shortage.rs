@@ -9,9 +9,11 @@ use tracing::{field, info, warn};
 
 use super::MetricRegistry;
 use super::registry::clamped;
+use super::report::connection_line;
 use crate::services::memory::{
     CgroupLimit, ChargedBuffers, ClientCost, Container, Gauge, Memory, Pressure, Room,
 };
+use crate::services::names::ConnectionFields;
 use crate::services::traffic::{ProblemKind, Traffic};
 use crate::transport::can_choose_first_buffer;
 
@@ -161,6 +163,12 @@ impl MemoryLimit {
             logged.at = Instant::now();
         }
     }
+}
+
+/// Names a client whose tables grow during a shortage. They take about so many bytes.
+pub(crate) fn large_tables(fields: &ConnectionFields<'_>, used_bytes: usize) {
+    let hint = "check whether this client closes its AMQP 1.0 links and sessions; if it needs them all, raise the memory limit";
+    connection_line!(warn, fields, used_bytes, hint, "links take much memory");
 }
 
 fn hint(limit: CgroupLimit<'_>, fitting_clients: usize) -> String {

@@ -5,8 +5,8 @@
 //! few links.
 //!
 //! That many links take gigabytes. So large tables also ask the relay whether its memory has room, step by step. The
-//! answer goes by the measured use, and the weights here are estimates. They decide when to ask, and they let the relay
-//! compare the connections.
+//! answer goes by the measured use, and the weights here are estimates. They decide when to ask, and they tell the relay
+//! how much of that use is the connection's.
 
 use super::link::Link;
 use crate::contract::{Ceiling, Recorder, TableGrowth};
@@ -24,8 +24,6 @@ pub(super) struct LinkRoom {
     /// The weight up to which it need not ask; `weight <= granted` and `MAX_UNASKED <= granted`. It never falls, so an
     /// application that only replaces its links or sessions is never closed.
     granted: usize,
-    /// The weight that the relay knows; `reported <= granted`.
-    reported: usize,
 }
 
 /// What the links of a session have taken from a [`LinkRoom`].
@@ -46,13 +44,12 @@ impl LinkRoom {
             links: 0,
             weight: 0,
             granted: MAX_UNASKED,
-            reported: 0,
         }
     }
 
     /// Fails if the connection has no room for another session. A failure ends the reading of frames, so nothing has to
     /// be undone.
-    pub(super) fn add_session(&mut self, recorder: &Recorder<'_>) -> Result<(), Ceiling> {
+    pub(super) fn add_session(&mut self, recorder: &mut Recorder<'_>) -> Result<(), Ceiling> {
         self.sessions += 1;
         self.check_fixed_ceiling()?;
         let fits = self.add_weight(SESSION_BYTES, recorder);
@@ -64,7 +61,7 @@ impl LinkRoom {
     pub(super) fn add_links(
         &mut self,
         added: LinkShare,
-        recorder: &Recorder<'_>,
+        recorder: &mut Recorder<'_>,
     ) -> Result<(), Ceiling> {
         let ceiling = Ceiling::new("links", self.links);
         self.capacity += added.capacity;
@@ -82,14 +79,10 @@ impl LinkRoom {
     }
 
     /// Frees the room of a session with these links. Only that frees their places, and so most of their memory.
-    pub(super) fn remove_session(&mut self, links: LinkShare, recorder: &Recorder<'_>) {
+    pub(super) fn remove_session(&mut self, links: LinkShare) {
         self.sessions -= 1;
         self.remove_links(links);
         self.weight -= SESSION_BYTES;
-        if self.weight < self.reported {
-            self.reported = self.weight;
-            recorder.tables_shrank(self.weight);
-        }
     }
 
     fn check_fixed_ceiling(&self) -> Result<(), Ceiling> {
@@ -101,7 +94,7 @@ impl LinkRoom {
     }
 
     /// Returns whether the memory has room.
-    fn add_weight(&mut self, bytes: usize, recorder: &Recorder<'_>) -> bool {
+    fn add_weight(&mut self, bytes: usize, recorder: &mut Recorder<'_>) -> bool {
         self.weight += bytes;
         if self.weight <= self.granted {
             return true;
@@ -111,7 +104,6 @@ impl LinkRoom {
         // closed for room that it may never need.
         let further = self.weight / 512;
         self.granted = self.weight + further;
-        self.reported = self.weight;
         recorder.has_room_for(TableGrowth {
             held: self.weight,
             further,

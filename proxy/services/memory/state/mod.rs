@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::room::{IDLE_SOCKETS, PAGE, idle_use, simultaneous_senders};
+use super::room::{IDLE_SOCKETS, PAGE, simultaneous_senders};
 use super::stalls::Stalls;
-use super::tables::{LargeTables, TableOwner};
+use super::tables::{Occupancy, TableRoom};
 use super::{
     Budget, BufferSizes, ChargedBuffers, ClientCost, FirstBuffers, Gauge, MemoryUsage, Permits,
     Pressure, Reservation, Room, Stall,
@@ -36,7 +36,6 @@ pub(crate) struct Memory {
     limited: Option<Limited>,
     permits: Permits,
     stalls: Stalls,
-    tables: LargeTables,
     /// The sum of all reservations.
     reserved: Arc<AtomicUsize>,
 }
@@ -83,7 +82,6 @@ impl Memory {
             limited: None,
             permits: Permits::default(),
             stalls: Stalls::default(),
-            tables: LargeTables::default(),
             reserved: Arc::default(),
         }
     }
@@ -229,23 +227,18 @@ impl Memory {
     }
 
     /// Whether a connection whose tables hold so many bytes may add further ones.
-    ///
-    /// A leaker cannot be told from a large application, so all tables may grow while new clients still fit. Then those
-    /// that have caused the shortage stop, and the others only just before the kernel would kill sizegate.
-    pub(crate) fn has_room_for_tables(
-        &self,
-        owner: &TableOwner,
-        held: usize,
-        further: usize,
-    ) -> bool {
-        let Some((limited, room)) = self.under_limit().zip(self.room(self.connected())) else {
-            return true;
+    pub(crate) fn room_for_tables(&self, held: usize, further: usize) -> TableRoom {
+        let connected = self.connected();
+        let Some((limited, room)) = self.under_limit().zip(self.room(connected)) else {
+            return TableRoom::Enough;
         };
-        let (idle, limit) = (idle_use(self.connected()), limited.available());
-        match self.tables.is_to_blame(owner, held, idle, limit) {
-            true => room.fits(further),
-            false => Pressure::at(self.used_of(limited) + further, limit) < Pressure::Critical,
-        }
+        let occupancy = Occupancy {
+            used: self.used_of(limited),
+            limit: limited.available(),
+            connected,
+            room,
+        };
+        occupancy.room_for_tables(held, further)
     }
 
     pub(crate) fn reserve(&self, bytes: usize) -> Reservation {

@@ -5,6 +5,7 @@ use std::task::{Wake, Waker};
 use tokio::time::advance;
 
 use super::*;
+use crate::services::memory::room::IDLE_CLIENT;
 use crate::services::memory::tests::{LIMIT, TestGauge, percent};
 use crate::services::memory::{Loan, Priority};
 
@@ -133,74 +134,42 @@ fn a_chosen_budget_stays_under_any_limit() {
     assert_eq!(memory.budget().size(), 5_000);
 }
 
-#[tokio::test(start_paused = true)]
-async fn tables_grow_while_new_clients_fit_and_in_a_burst_until_just_before_the_limit() {
+/// The room for another percent of tables, with these percentages of the limit.
+async fn room_for_tables(used: usize, held: usize, idle_clients: usize) -> TableRoom {
     let (memory, gauge) = TestGauge::memory();
-    let owner = TableOwner::default();
-    for (used, held, has_room) in [
-        (70, 66, true),
-        (87, 83, true),
-        (88, 84, false),
-        (88, 66, false),
-        (92, 65, true),
-        (96, 3, true),
-        (97, 3, false),
-    ] {
-        gauge.set_and_wait(percent(used)).await;
-        let answer = memory.has_room_for_tables(&owner, percent(held), percent(1));
-        assert_eq!(answer, has_room, "{held} % in {used} %");
-    }
-    assert!(Memory::unlimited(None).has_room_for_tables(&owner, 1 << 30, 1 << 30));
+    let clients = percent(idle_clients) / IDLE_CLIENT;
+    memory.clients().store(clients, Relaxed);
+    gauge.set_and_wait(percent(used)).await;
+    memory.room_for_tables(percent(held), percent(1))
 }
 
 #[tokio::test(start_paused = true)]
-async fn several_leakers_stop_before_new_clients_lack_room_and_a_small_application_may_grow() {
-    for leakers in [vec![40; 2], vec![7; 12]] {
-        let (memory, gauge) = TestGauge::memory();
-        let has_room = |owner, held| memory.has_room_for_tables(owner, percent(held), percent(1));
-        let owners = Vec::from_iter(leakers.iter().map(|_| TableOwner::default()));
-        let innocent = TableOwner::default();
-        for (owner, held) in owners.iter().zip(&leakers) {
-            assert!(has_room(owner, *held));
+async fn a_connection_that_fills_the_memory_by_itself_grows_while_new_clients_fit() {
+    assert_eq!(room_for_tables(87, 83, 0).await, TableRoom::Scarce);
+    assert_eq!(room_for_tables(88, 84, 0).await, TableRoom::Exhausted);
+    assert_eq!(room_for_tables(88, 76, 0).await, TableRoom::Exhausted);
+    assert_eq!(room_for_tables(88, 51, 26).await, TableRoom::Exhausted);
+    let unlimited = Memory::unlimited(None).room_for_tables(1 << 30, 1 << 30);
+    assert_eq!(unlimited, TableRoom::Enough);
+}
+
+#[tokio::test(start_paused = true)]
+async fn tables_grow_in_a_shortage_with_other_causes_until_just_before_the_limit() {
+    for (cause, held, idle_clients) in [
+        ("a burst", 75, 0),
+        ("a second instance", 44, 0),
+        ("an idle fleet", 50, 30),
+    ] {
+        for (used, expected) in [(96, TableRoom::Scarce), (97, TableRoom::Exhausted)] {
+            let room = room_for_tables(used, held, idle_clients).await;
+            assert_eq!(room, expected, "{cause} at {used} %");
         }
-
-        let (last, held) = (owners.last().unwrap(), *leakers.last().unwrap());
-        gauge.set_and_wait(percent(87)).await;
-        assert!(has_room(last, held), "{leakers:?}");
-        gauge.set_and_wait(percent(88)).await;
-        assert!(!has_room(last, held), "{leakers:?}");
-        assert!(has_room(&innocent, 3), "{leakers:?}");
     }
 }
 
-#[test]
-fn smaller_tables_are_not_blamed_beside_a_leaker_that_pauses() {
-    let (tables, [leaker, innocent]) = (LargeTables::default(), <[TableOwner; 2]>::default());
-    let is_to_blame = |owner, held| tables.is_to_blame(owner, percent(held), 0, LIMIT);
-    assert!(!is_to_blame(&leaker, 60));
-    assert!(!is_to_blame(&innocent, 20));
-    assert!(is_to_blame(&leaker, 61));
-}
-
-#[test]
-fn tables_that_were_freed_cause_no_shortage() {
-    let (tables, growing) = (LargeTables::default(), TableOwner::default());
-    let is_to_blame = |owner: &_, held| tables.is_to_blame(owner, percent(held), 0, LIMIT);
-    let frees: [fn(&mut TableOwner); 2] = [|it| it.shrink_to(0), |it| *it = TableOwner::default()];
-    for free in frees {
-        let mut job = TableOwner::default();
-        is_to_blame(&job, 40);
-        assert!(is_to_blame(&growing, 40));
-        free(&mut job);
-        assert!(!is_to_blame(&growing, 40));
-    }
-}
-
-#[test]
-fn beside_a_large_idle_fleet_smaller_tables_are_to_blame() {
-    for (idle, held, is_to_blame) in [(56, 13, false), (57, 13, true), (75, 12, false)] {
-        let (tables, owner) = (LargeTables::default(), TableOwner::default());
-        let found = tables.is_to_blame(&owner, percent(held), percent(idle), LIMIT);
-        assert_eq!(found, is_to_blame, "{held} % beside {idle} %");
-    }
+#[tokio::test(start_paused = true)]
+async fn room_is_scarce_only_for_a_notable_part_of_a_shortage() {
+    assert_eq!(room_for_tables(68, 60, 0).await, TableRoom::Enough);
+    assert_eq!(room_for_tables(69, 13, 0).await, TableRoom::Scarce);
+    assert_eq!(room_for_tables(96, 12, 0).await, TableRoom::Enough);
 }

@@ -69,9 +69,7 @@ impl Connection {
 
         if self.with_session(at, |session, cx| session.end(from, cx, recorder)) {
             let session = self.sessions.remove(at);
-            self.shared
-                .room
-                .remove_session(session.link_share(), recorder);
+            self.shared.room.remove_session(session.link_share());
             self.shared.unsettled -= session.unsettled();
         } else if !self.sessions[at].has_begun(from.other()) {
             let abandoned = &mut self.sides.of_mut(from).abandoned;
@@ -99,7 +97,7 @@ impl Connection {
         (abandoned.take(channel).or(current)).or_else(|| abandoned.take_oldest())
     }
 
-    fn add_session(&mut self, recorder: &Recorder<'_>) -> Result<SessionKey, Halt> {
+    fn add_session(&mut self, recorder: &mut Recorder<'_>) -> Result<SessionKey, Halt> {
         self.sessions_begun += 1;
         let added = self.shared.room.add_session(recorder).and_then(|()| {
             let key = self.sessions.insert(Session::new(self.sessions_begun));

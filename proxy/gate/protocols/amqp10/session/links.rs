@@ -20,7 +20,7 @@ impl Session {
         from: Side,
         body: &Performative<'_>,
         cx: &mut Context<'_>,
-        recorder: &Recorder<'_>,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         let attach = body.attach()?;
         let len = body.header.frame_len();
@@ -102,7 +102,7 @@ impl Session {
         from: Side,
         attach: &Attach<'_>,
         cx: &mut Context<'_>,
-        recorder: &Recorder<'_>,
+        recorder: &mut Recorder<'_>,
     ) -> Result<LinkKey, Halt> {
         let link = match self.unanswered.answer(attach_hash(from, attach)) {
             // Two names can have the same hash.

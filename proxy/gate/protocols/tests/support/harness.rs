@@ -4,7 +4,6 @@
 #[path = "transcript.rs"]
 mod transcript;
 
-use std::cell::Cell;
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
@@ -38,7 +37,6 @@ struct RefusalLog {
     hints: Vec<Hints>,
     /// The most bytes that the tables of the gate may take.
     room: Option<usize>,
-    known_tables: Cell<usize>,
 }
 
 impl Observer for RefusalLog {
@@ -52,14 +50,9 @@ impl Observer for RefusalLog {
         meter.reports.push(Report::Refused(refusal));
     }
 
-    fn has_room_for(&self, growth: TableGrowth) -> bool {
-        self.known_tables.set(growth.held);
+    fn has_room_for(&mut self, growth: TableGrowth) -> bool {
         self.room
             .is_none_or(|room| growth.held + growth.further <= room)
-    }
-
-    fn tables_shrank(&self, held: usize) {
-        self.known_tables.set(held);
     }
 }
 
@@ -128,11 +121,6 @@ impl Harness {
     /// Allows the tables of the gate so many bytes.
     pub(crate) fn set_room(&mut self, bytes: usize) {
         self.log.room = Some(bytes);
-    }
-
-    /// The bytes of its tables, as the gate has last reported them.
-    pub(crate) fn known_tables(&self) -> usize {
-        self.log.known_tables.get()
     }
 
     /// The hints of each refusal so far.

@@ -209,14 +209,12 @@ fn links_that_come_and_go_need_no_further_room() {
 }
 
 #[test]
-fn the_end_of_a_large_session_is_reported_and_its_successor_needs_no_further_room() {
+fn the_successor_of_a_large_session_needs_no_further_room() {
     let (mut raw, links) = large_session();
-    assert!(raw.gate.known_tables() > 4_000_000);
 
     raw.gate.set_room(0);
     raw.passes(Client, &end(CLIENT));
     raw.passes(Broker, &end(BROKER));
-    assert_eq!(raw.gate.known_tables(), 0);
     raw.passes(Client, &begin(CLIENT, None, 1));
     raw.passes(Broker, &begin(BROKER, Some(CLIENT), 1));
     links.iter().for_each(|it| raw.attach(it));
