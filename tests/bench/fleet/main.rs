@@ -42,6 +42,7 @@ fn main() -> ExitCode {
         let began = Instant::now();
         let result = match parts[0] {
             "idle" => site.idle(count),
+            "late" => site.late_readers(chosen_count),
             "fast" => site.formerly_fast(count),
             "widened" => site.widened(Sender::Broker, chosen_count),
             "widened-burst" => site.widened(Sender::Device, chosen_count),

@@ -9,12 +9,29 @@ use rustix::process::Signal;
 use crate::site::{Pair, Sender, Site, metrics, packet_of, transfer};
 
 impl Site {
-    /// Connects devices until one is rejected. Then all get a message, and then all stall on a larger one.
+    /// Connects devices until one is rejected. Then all get a message at once, and then all stall on a larger one.
     pub(crate) fn idle(&mut self, count: usize) -> String {
-        let admitted = self.connect(count);
-        let reached = self.send_to_readers(&packet_of(30_000), Sender::Broker);
+        let (admitted, message) = (self.connect(count), packet_of(30_000));
+        // The devices cannot read while this thread writes, so they would stall if sizegate ran meanwhile.
+        self.signal(Signal::STOP);
+        self.broadcast(&message, Duration::ZERO);
+        self.signal(Signal::CONT);
+        let reached = self.read_broadcast(&message);
         let stalled = self.stall(Sender::Broker);
         format!("{admitted}; 30 kB reach {reached}; all stall: {stalled}")
+    }
+
+    /// The broker is slower than sizegate, and the devices read only when it has sent its message to all. So the first
+    /// devices use up the pages that were kept for the last ones. By default, they are as many as the sizing rule
+    /// allows. More than that may be reset.
+    pub(crate) fn late_readers(&mut self, count: Option<usize>) -> String {
+        let allowed = self.sizing_rule(self.number("memory.max"));
+        let count = count.unwrap_or(allowed);
+        let (admitted, message) = (self.connect(count), packet_of(30_000));
+        self.broadcast(&message, Duration::from_millis(4));
+        let reached = self.read_broadcast(&message);
+        self.has_failed &= count <= allowed;
+        format!("{admitted}; 30 kB reach {reached}")
     }
 
     pub(crate) fn formerly_fast(&mut self, count: usize) -> String {

@@ -238,6 +238,22 @@ impl Site {
         reached
     }
 
+    /// The broker sends a message that fits into its sockets to each device, with a pause after each. No device reads.
+    pub(crate) fn broadcast(&mut self, message: &[u8], pause: Duration) {
+        for pair in &mut self.fleet {
+            // A device that was reset is missing among those that read the message.
+            let _ = pair.broker.write_all(message);
+            std::thread::sleep(pause);
+        }
+    }
+
+    /// Returns how many devices get all of that message.
+    pub(crate) fn read_broadcast(&mut self, message: &[u8]) -> usize {
+        let reached = transfer_from(message.len(), &mut self.fleet, message, Sender::Broker);
+        self.has_failed |= reached < self.fleet.len();
+        reached
+    }
+
     pub(crate) fn signal(&self, signal: Signal) {
         kill_process(Pid::from_child(&self.sizegate), signal).unwrap();
     }
@@ -290,9 +306,14 @@ fn listen() -> TcpListener {
 
 /// One side sends a message on all these connections at once, and the other reads. Returns how many get all of it.
 pub(crate) fn transfer(pairs: &mut [Pair], message: &[u8], sender: Sender) -> usize {
+    transfer_from(0, pairs, message, sender)
+}
+
+/// The same, when the bytes before `start` have been sent already.
+fn transfer_from(start: usize, pairs: &mut [Pair], message: &[u8], sender: Sender) -> usize {
     let mut open: Vec<_> = pairs
         .iter_mut()
-        .map(|pair| (pair.ends(sender), 0, 0))
+        .map(|pair| (pair.ends(sender), start, 0))
         .collect();
     let (mut reached, mut moved_at, mut room) = (0, Instant::now(), vec![0; 64 << 10]);
     while !open.is_empty() && moved_at.elapsed() < PATIENCE {
