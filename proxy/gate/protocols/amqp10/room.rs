@@ -78,7 +78,7 @@ impl LinkRoom {
         self.weight -= removed.weight();
     }
 
-    /// Frees the room of a session with these links. Only that frees their places, and so most of their memory.
+    /// Frees the room of a session with these links. Only that frees their places.
     pub(super) fn remove_session(&mut self, links: LinkShare) {
         self.sessions -= 1;
         self.remove_links(links);
@@ -112,8 +112,10 @@ impl LinkRoom {
 }
 
 impl LinkShare {
+    /// Free places do not count. The kernel charges none that was never used, and an estimate that is too high would
+    /// close an application that fits.
     fn weight(self) -> usize {
-        self.capacity * PLACE_BYTES + self.links * LINK_BYTES + self.text_len
+        self.links * LINK_BYTES + self.text_len
     }
 }
 
@@ -121,12 +123,10 @@ const INCLUDED_SESSIONS: usize = 1_024;
 /// A session with many links needs the memory of about ten more for itself.
 const LINKS_FOR_A_SESSION: usize = 16;
 
-/// A link's place in its session's table.
-const PLACE_BYTES: usize = size_of::<Link>();
-/// Its two handles, and what the allocator adds to its name and its address.
-const LINK_BYTES: usize = 100;
+/// A link's place in its session's table, its two handles, and what the allocator adds to its name and its address.
+const LINK_BYTES: usize = size_of::<Link>() + 100;
 const SESSION_BYTES: usize = 1_000;
-/// About 4,000 links. So few are never the reason that memory is short.
+/// About 5,000 links. So few are never the reason that memory is short.
 const MAX_UNASKED: usize = 2 << 20;
 
 #[cfg(test)]

@@ -172,7 +172,7 @@ fn leak(raw: &mut Raw, name_len: usize) -> usize {
 #[test]
 fn links_may_grow_as_far_as_the_memory_has_room_and_few_always_fit() {
     for (room, name_len, expected) in [
-        (0, 1, 4_000..5_000),
+        (0, 1, 5_000..5_100),
         (10 << 20, 1, 23_000..26_000),
         (10 << 20, 150, 13_000..16_000),
     ] {
@@ -186,6 +186,26 @@ fn links_may_grow_as_far_as_the_memory_has_room_and_few_always_fit() {
         );
         assert!(raw.received(Broker).ends_with(&close()));
     }
+}
+
+/// Lets the client begin a session on this channel, and attach so many links.
+fn fill_session(raw: &mut Raw, channel: u16, links: u32) {
+    raw.sends(Client, &begin(Channel(channel), None, 1));
+    for handle in (0..links).map(Handle) {
+        let link = link("l", handle, Role::Sender);
+        raw.sends(Client, &attach(Channel(channel), &link));
+    }
+}
+
+#[test]
+fn the_spare_places_of_many_sessions_need_no_room() {
+    let mut raw = Raw::begun(Terms::USUAL.open(), Start::USUAL, None);
+    raw.gate.set_room(10 << 20);
+    // Each table has just doubled, and 23,000 links fit into one session.
+    (10..54).for_each(|channel| fill_session(&mut raw, channel, 520));
+    assert_eq!(raw.gate.gate.info().exceeded, None);
+    (54..60).for_each(|channel| fill_session(&mut raw, channel, 520));
+    assert!(raw.gate.gate.info().exceeded.is_some());
 }
 
 /// A session with so many links that it has asked for room.
@@ -206,6 +226,19 @@ fn links_that_come_and_go_need_no_further_room() {
         raw.passes(Broker, &detach(BROKER, at_broker(link.handle)));
     }
     links.iter().for_each(|it| raw.attach(it));
+}
+
+#[test]
+fn links_that_move_to_another_session_need_no_further_room() {
+    let (mut raw, links) = large_session();
+
+    raw.gate.set_room(0);
+    for link in &links {
+        raw.passes(Client, &detach(CLIENT, link.handle));
+        raw.passes(Broker, &detach(BROKER, at_broker(link.handle)));
+    }
+    fill_session(&mut raw, 10, 9_900);
+    assert_eq!(raw.gate.gate.info().exceeded, None);
 }
 
 #[test]
