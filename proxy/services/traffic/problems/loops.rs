@@ -15,16 +15,23 @@
 //!
 //! These tables have only hashes. The names go to the [`problems`](crate::services::traffic::problems).
 
-use std::hash::{BuildHasher, RandomState};
+use std::hash::BuildHasher;
 use std::net::IpAddr;
 use std::time::Duration;
 
 use crate::services::hashed::HashedMap;
 
+#[cfg(not(test))]
+type Keys = std::hash::RandomState;
+/// The keys decide which ids share a place, so a seeded test needs the same ones in each run.
+#[cfg(test)]
+type Keys = std::hash::BuildHasherDefault<std::hash::DefaultHasher>;
+
 #[derive(Debug, Default)]
 pub(crate) struct LoopDetector {
-    hasher: RandomState,
-    /// A part of the hash of each id that has left, at a place that another part chooses. A later id may overwrite it.
+    hasher: Keys,
+    /// A part of the hash of each id that has left, at a place that another part chooses. A later id may overwrite it,
+    /// so a loop is missed if another id of its place leaves between all its turns.
     /// Empty until the first one leaves.
     known_ids: Vec<u16>,
     ids: Suspects<IdStreaks>,
