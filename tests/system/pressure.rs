@@ -185,7 +185,7 @@ fn two_instances_keep_their_links_in_a_shortage_and_one_that_fills_the_memory_al
     let [(mut client, mut broker), (leaker, mut its_broker)] = instances;
     let mut socket = leaker.socket();
     std::thread::scope(|scope| {
-        scope.spawn(|| socket.write_all(&attaches(30_000..60_000)));
+        scope.spawn(|| socket.write_all(&attaches(30_000..70_000)));
         its_broker.read_to_the_end();
     });
     drop((leaker, its_broker));

@@ -126,11 +126,6 @@ pub(super) fn simultaneous_senders(limit: usize, each: usize) -> usize {
     limit.saturating_sub(PROGRAM) / each
 }
 
-/// What the program needs with so many idle clients.
-pub(super) fn idle_use(connected: usize) -> usize {
-    PROGRAM + connected * IDLE_CLIENT
-}
-
 /// The next client's share of the limit.
 fn share(limit: Option<usize>, connected: usize) -> usize {
     limit.map_or(usize::MAX, |limit| {

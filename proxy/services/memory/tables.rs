@@ -4,7 +4,7 @@
 //! itself. A shortage with several causes may pass: a burst ends, and the old instance of an application leaves when the
 //! new one is ready.
 
-use super::room::idle_use;
+use super::room::IDLE_CLIENT;
 use super::{Pressure, Room};
 
 /// The answer to tables that want to grow.
@@ -28,7 +28,7 @@ pub(super) struct Occupancy {
 impl Occupancy {
     /// The room for further bytes of tables that hold so many.
     pub(super) fn room_for_tables(self, held: usize, further: usize) -> TableRoom {
-        let lasting = held + idle_use(self.connected);
+        let lasting = BARE_PROGRAM + self.connected * IDLE_CLIENT + held;
         let fills_memory = held > self.limit / 2 && lasting >= self.limit / 100 * FILLED_PERCENT;
         match Pressure::at(self.used + further, self.limit) {
             // Nothing is read at that level, and the kernel would soon kill sizegate.
@@ -44,5 +44,7 @@ impl Occupancy {
 /// Tables and idle clients that take this part of the limit leave new clients little room even without a burst. It is
 /// below the 88 % at which those are turned away, because both sizes are estimates.
 const FILLED_PERCENT: usize = 80;
+/// What the program takes at least. The sizing rule allows more, which would count against the tables of a small limit.
+const BARE_PROGRAM: usize = 2 << 20;
 /// Tables with less than this part of the limit are not the cause of a shortage.
 const NOTABLE_PART: usize = 8;

@@ -29,6 +29,8 @@ pub(super) struct LinkRoom {
 /// What the links of a session have taken from a [`LinkRoom`].
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct LinkShare {
+    /// Whether it includes the session's tables, which begin with its first link.
+    pub(super) has_tables: bool,
     pub(super) capacity: usize,
     pub(super) links: usize,
     /// The bytes of their names and addresses.
@@ -115,7 +117,7 @@ impl LinkShare {
     /// Free places do not count. The kernel charges none that was never used, and an estimate that is too high would
     /// close an application that fits.
     fn weight(self) -> usize {
-        self.links * LINK_BYTES + self.text_len
+        usize::from(self.has_tables) * TABLE_BYTES + self.links * LINK_BYTES + self.text_len
     }
 }
 
@@ -125,7 +127,9 @@ const LINKS_FOR_A_SESSION: usize = 16;
 
 /// A link's place in its session's table, its two handles, and what the allocator adds to its name and its address.
 const LINK_BYTES: usize = size_of::<Link>() + 100;
-const SESSION_BYTES: usize = 1_000;
+const SESSION_BYTES: usize = 600;
+/// What the tables of a session take besides their links.
+const TABLE_BYTES: usize = 400;
 /// About 5,000 links. So few are never the reason that memory is short.
 const MAX_UNASKED: usize = 2 << 20;
 

@@ -147,8 +147,8 @@ async fn room_for_tables(used: usize, held: usize, idle_clients: usize) -> Table
 async fn a_connection_that_fills_the_memory_by_itself_grows_while_new_clients_fit() {
     assert_eq!(room_for_tables(87, 83, 0).await, TableRoom::Scarce);
     assert_eq!(room_for_tables(88, 84, 0).await, TableRoom::Exhausted);
-    assert_eq!(room_for_tables(88, 76, 0).await, TableRoom::Exhausted);
-    assert_eq!(room_for_tables(88, 51, 26).await, TableRoom::Exhausted);
+    assert_eq!(room_for_tables(88, 78, 0).await, TableRoom::Exhausted);
+    assert_eq!(room_for_tables(88, 51, 28).await, TableRoom::Exhausted);
     let unlimited = Memory::unlimited(None).room_for_tables(1 << 30, 1 << 30);
     assert_eq!(unlimited, TableRoom::Enough);
 }
@@ -156,7 +156,7 @@ async fn a_connection_that_fills_the_memory_by_itself_grows_while_new_clients_fi
 #[tokio::test(start_paused = true)]
 async fn tables_grow_in_a_shortage_with_other_causes_until_just_before_the_limit() {
     for (cause, held, idle_clients) in [
-        ("a burst", 75, 0),
+        ("a burst", 77, 0),
         ("a second instance", 44, 0),
         ("an idle fleet", 50, 30),
     ] {

@@ -209,6 +209,7 @@ impl Link {
     /// What it takes from the connection's room.
     pub(super) fn share(&self) -> LinkShare {
         LinkShare {
+            has_tables: false,
             capacity: 0,
             links: 1,
             text_len: self.text_len(),

@@ -118,6 +118,7 @@ impl Session {
         };
 
         let share = LinkShare {
+            has_tables: self.links.capacity() == 0,
             capacity: self.links.next_growth(),
             ..link.share()
         };

@@ -162,6 +162,7 @@ impl Session {
     /// What its links have taken from the connection's room.
     pub(super) fn link_share(&self) -> LinkShare {
         LinkShare {
+            has_tables: self.links.capacity() > 0,
             capacity: self.links.capacity(),
             links: self.links.values().count(),
             text_len: self.links.values().map(Link::text_len).sum(),

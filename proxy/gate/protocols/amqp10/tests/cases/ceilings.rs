@@ -266,6 +266,20 @@ fn sessions_need_room_too() {
 }
 
 #[test]
+fn a_session_needs_less_room_until_it_has_a_link() {
+    for (links, expected) in [(0, 17_000..18_000), (1, 7_000..8_000)] {
+        let mut raw = Raw::begun(Terms::USUAL.open(), Start::USUAL, None);
+        raw.gate.set_room(10 << 20);
+        let is_last = |channel| {
+            fill_session(&mut raw, channel, links);
+            raw.gate.gate.info().exceeded.is_some()
+        };
+        let sessions = (10..20_000).position(is_last).unwrap();
+        assert!(expected.contains(&sessions), "{sessions} with {links}");
+    }
+}
+
+#[test]
 fn a_dry_run_frees_links_without_room_and_forwards_all_frames() {
     let mut raw = Raw::start(Terms::DRY_RUN);
     raw.passes(Client, &transfer(more(first(0)), 10));
