@@ -49,6 +49,10 @@ impl LinkRoom {
         }
     }
 
+    pub(super) fn sessions(&self) -> usize {
+        self.sessions
+    }
+
     /// Fails if the connection has no room for another session. A failure ends the reading of frames, so nothing has to
     /// be undone.
     pub(super) fn add_session(&mut self, recorder: &mut Recorder<'_>) -> Result<(), Ceiling> {

@@ -159,7 +159,8 @@ impl Session {
                 let closed = &mut cx.shared.closed_senders;
                 closed.add(body.header.channel, detach.handle, link);
             }
-            self.unanswered.give_up(link.request());
+            self.unanswered
+                .give_up(link.request(), cx.shared.room.sessions());
         }
 
         let unfinished = link.detach(from, &detach).map(|delivery| delivery.id());

@@ -76,6 +76,9 @@ impl UnansweredLinks {
             .min_by_key(|(_, (request, _))| *request);
         if let Some((at, _)) = older {
             let (_, heir) = self.given_up.remove(at);
+            if self.given_up.is_empty() {
+                self.given_up = Vec::new();
+            }
             return Some(heir.map_or(Answered::GivenUp, Answered::Link));
         }
 
@@ -92,7 +95,8 @@ impl UnansweredLinks {
     }
 
     /// Records that the client has detached the link of a request. The answers that it awaits may still arrive.
-    pub(super) fn give_up(&mut self, request: Request) {
+    /// The connection has so many sessions.
+    pub(super) fn give_up(&mut self, request: Request, sessions: usize) {
         // The inherited answers come before its own.
         let Some(link) = self.remove(request) else {
             return;
@@ -101,7 +105,8 @@ impl UnansweredLinks {
             heir.take_if(|heir| *heir == link);
         }
 
-        if self.given_up.len() == MAX_GIVEN_UP {
+        let share = (SHARED_GIVEN_UP / sessions).clamp(MIN_GIVEN_UP, MAX_GIVEN_UP);
+        if self.given_up.len() >= share {
             self.given_up.remove(0);
         }
         self.given_up.push((request, None));
@@ -120,3 +125,18 @@ impl UnansweredLinks {
 
 /// Artemis may never answer, so the oldest is forgotten. They are few enough to be searched for each attach.
 pub(in super::super) const MAX_GIVEN_UP: usize = 256;
+/// The sessions of a connection share so many, because the maximum would take many times the memory of each session.
+const SHARED_GIVEN_UP: usize = 8_192;
+const MIN_GIVEN_UP: usize = 8;
+
+#[cfg(test)]
+#[test]
+fn attaches_that_were_given_up_take_no_memory_after_their_answers() {
+    let mut unanswered = UnansweredLinks::default();
+    for answer in 0..33 {
+        let number = unanswered.add(answer, super::super::store::Key(0));
+        unanswered.give_up(Request { answer, number }, 1);
+    }
+    assert!((0..33).all(|answer| unanswered.answer(answer) == Some(Answered::GivenUp)));
+    assert_eq!(unanswered.given_up.capacity(), 0);
+}

@@ -115,8 +115,18 @@ fn renews(raw: &mut Raw, own: Handle, theirs: Handle) -> bool {
 
 #[test]
 fn only_the_latest_attaches_that_were_given_up_are_remembered() {
-    for (further, is_remembered) in [(MAX_GIVEN_UP - 1, true), (MAX_GIVEN_UP, false)] {
+    for (sessions, further, is_remembered) in [
+        (1, MAX_GIVEN_UP - 1, true),
+        (1, MAX_GIVEN_UP, false),
+        (128, 63, true),
+        (128, 64, false),
+        (2_000, 7, true),
+        (2_000, 8, false),
+    ] {
         let mut raw = Raw::begun(Terms::USUAL.open(), Start::USUAL, None);
+        for channel in (1..sessions).map(|it| Channel(100 + it)) {
+            raw.passes(Client, &begin(channel, None, 1));
+        }
         for name in (0..=further).map(|number| number.to_string()) {
             raw.passes(Client, &attach(CLIENT, &link(&name, OUT, Role::Sender)));
             raw.passes(Client, &detach(CLIENT, OUT));
