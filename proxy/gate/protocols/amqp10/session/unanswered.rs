@@ -76,8 +76,8 @@ impl UnansweredLinks {
             .min_by_key(|(_, (request, _))| *request);
         if let Some((at, _)) = older {
             let (_, heir) = self.given_up.remove(at);
-            if self.given_up.is_empty() {
-                self.given_up = Vec::new();
+            if self.given_up.len() <= self.given_up.capacity() / 4 {
+                self.given_up.shrink_to_fit();
             }
             return Some(heir.map_or(Answered::GivenUp, Answered::Link));
         }
@@ -137,6 +137,8 @@ fn attaches_that_were_given_up_take_no_memory_after_their_answers() {
         let number = unanswered.add(answer, super::super::store::Key(0));
         unanswered.give_up(Request { answer, number }, 1);
     }
-    assert!((0..33).all(|answer| unanswered.answer(answer) == Some(Answered::GivenUp)));
-    assert_eq!(unanswered.given_up.capacity(), 0);
+    for left in (0..33).rev() {
+        assert_eq!(unanswered.answer(left), Some(Answered::GivenUp));
+        assert!(unanswered.given_up.capacity() as u64 <= 4 * left);
+    }
 }
