@@ -95,7 +95,9 @@ impl UnansweredLinks {
     }
 
     /// Records that the client has detached the link of a request. The answers that it awaits may still arrive.
-    /// The connection has so many sessions.
+    ///
+    /// The number of the connection's `sessions` decides how far the list may grow. A list that has grown while there were
+    /// fewer is not cut back.
     pub(super) fn give_up(&mut self, request: Request, sessions: usize) {
         // The inherited answers come before its own.
         let Some(link) = self.remove(request) else {
@@ -125,8 +127,9 @@ impl UnansweredLinks {
 
 /// Artemis may never answer, so the oldest is forgotten. They are few enough to be searched for each attach.
 pub(in super::super) const MAX_GIVEN_UP: usize = 256;
-/// The sessions of a connection share so many, because the maximum would take many times the memory of each session.
+/// A full list takes 8 KiB, many times the rest of a session. So a list grows only to its session's share of this number.
 const SHARED_GIVEN_UP: usize = 8_192;
+/// Even in the largest pool, a session can retry a few links.
 const MIN_GIVEN_UP: usize = 8;
 
 #[cfg(test)]
