@@ -62,5 +62,15 @@
       <artifactId>qpid-broker-plugins-memory-store</artifactId>
       <version>9.2.1</version>
     </dependency>
+    <dependency>
+      <groupId>org.apache.qpid</groupId>
+      <artifactId>qpid-broker-plugins-amqp-0-8-protocol</artifactId>
+      <version>9.2.1</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.artemis</groupId>
+      <artifactId>artemis-mqtt-protocol</artifactId>
+      <version>2.57.0</version>
+    </dependency>
   </dependencies>
 </project>
