@@ -36,9 +36,12 @@ pub enum Fault {
     /// An argument that extends beyond the end of its frame or table.
     #[error("argument longer than the rest of the frame")]
     ArgumentBeyondEnd,
-    /// Extra bytes after the last argument of a method.
+    /// Extra bytes after the last argument of a method, after the last property, or in a heartbeat.
     #[error("bytes after the last argument")]
     TrailingOctets,
+    /// A method that no client sends, so the end of its arguments cannot be found.
+    #[error("unknown method {0}.{1}")]
+    UnknownMethod(u16, u16),
     /// A content on channel 0 (AMQP 0-9-1 §4.2.6.1).
     #[error("content on channel 0")]
     ChannelZero,
@@ -61,6 +64,7 @@ impl Fault {
             Self::MethodTooShort | Self::ArgumentBeyondEnd | Self::TrailingOctets => 502,
             Self::ChannelZero | Self::ChannelNotOpen(_) => 504,
             Self::UnexpectedFrame => 505,
+            Self::UnknownMethod(..) => 540,
         }
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! Only the parts of the grammar that a size limit needs are parsed: frame boundaries, methods,
 //! content sizes, and the arguments that assign a content to a channel, a consumer and an address.
-//! The body of a content is never read, and of its properties only the headers table. The gate
+//! The body of a content is never read, and of its properties only the lengths and the headers table. The gate
 //! tracks the state of channels and decides which frames are legal.
 
 mod basic;
@@ -15,6 +15,7 @@ mod fault;
 mod fields;
 mod frame_header;
 mod identity;
+mod layout;
 pub(crate) mod mark;
 mod message;
 mod method;
@@ -31,6 +32,7 @@ pub use content_header::{ContentHeader, content_header, copies, headers};
 pub use fault::{Fault, Malformed};
 pub use frame_header::{Channel, FRAME_END, FrameHeader, FrameType, frame_header};
 pub use identity::{Mechanism, identity};
+pub use layout::{FrameFields, check_fields, properties_fit};
 pub use message::{Common, CommonMethod, common_content};
 pub use method::{Method, MethodId, method};
 pub use protocol_header::{ProtocolHeader, Version, protocol_header};

@@ -44,13 +44,15 @@ pub enum Fault {
     NotAList,
     /// A performative that exceeds the caller's ceiling.
     OverCeiling,
+    /// A payload behind a performative other than a transfer (AMQP 1.0 §2.3.2).
+    BytesAfterPerformative,
     /// A value that extends beyond the end of its frame or list.
     ValueBeyondEnd,
     /// A list whose size and count do not match its contents (AMQP 1.0 §1.6.22).
     ListDisagrees,
     /// An invalid constructor (AMQP 1.0 §1.2).
     UnknownConstructor,
-    /// Too many described types nested in descriptors.
+    /// Too many values nested in each other.
     NestedTooDeep,
     /// A field with a different type than specified.
     UnexpectedType,
@@ -62,6 +64,10 @@ pub enum Fault {
     NotUtf8,
     /// A different performative than expected, or one that is not allowed in this kind of frame.
     UnexpectedPerformative,
+    /// A new delivery whose id does not follow that of an unfinished one (AMQP 1.0 §2.6.12).
+    ReusedDeliveryId,
+    /// An attach that could lead the message of another link with its name to another node (AMQP 1.0 §2.6.1).
+    ReusedLinkName,
 }
 
 impl fmt::Display for Fault {
@@ -73,15 +79,18 @@ impl fmt::Display for Fault {
             Self::NotDescribed => "frame body that is not a described type",
             Self::NotAList => "performative that is not a list",
             Self::OverCeiling => "performative longer than allowed",
+            Self::BytesAfterPerformative => "bytes after the performative",
             Self::ValueBeyondEnd => "value longer than the rest of its frame or list",
             Self::ListDisagrees => "list size or count does not match its contents",
             Self::UnknownConstructor => "unknown constructor",
-            Self::NestedTooDeep => "descriptors nested too deeply",
+            Self::NestedTooDeep => "values nested too deeply",
             Self::UnexpectedType => "wrong field type",
             Self::MandatoryMissing => "missing mandatory field",
             Self::UnknownChoice => "value not allowed by its type",
             Self::NotUtf8 => "string that is not UTF-8",
             Self::UnexpectedPerformative => "unexpected performative",
+            Self::ReusedDeliveryId => "delivery-id that does not follow an unfinished delivery's",
+            Self::ReusedLinkName => "name of a link whose message is on its way to another address",
         })
     }
 }

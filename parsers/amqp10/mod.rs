@@ -21,6 +21,7 @@ mod frame_header;
 pub(crate) mod identity;
 mod list;
 pub(crate) mod message;
+mod nested;
 mod patch;
 mod performative;
 mod protocol_header;

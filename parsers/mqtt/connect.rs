@@ -10,6 +10,7 @@ use super::fixed_header::{FixedHeader, PacketType, fixed_header};
 use super::properties::{
     MAXIMUM_PACKET_SIZE, Properties, REQUEST_PROBLEM_INFORMATION, TOPIC_ALIAS_MAXIMUM,
 };
+use super::publish::publish_properties;
 use crate::Parsed;
 
 /// A version of MQTT; versions with the same packet format are one.
@@ -126,6 +127,48 @@ pub fn connect<'a>(
     }
 }
 
+/// Checks that the fields of a complete CONNECT end where the packet does, and that its properties can be read.
+pub fn check_connect(header: &FixedHeader, version: Version, packet: &[u8]) -> Result<(), Fault> {
+    let packet_len = packet.len();
+    let beyond = |rest: &[u8]| Fault::FieldBeyondPacket {
+        at: packet_len - rest.len(),
+        packet_len,
+    };
+    let skip_binary = |input| binary(input).map(|(rest, _)| rest).or(Err(beyond(input)));
+    let skip_properties = |input| {
+        let (rest, block) = properties(version, input).or(Err(beyond(input)))?;
+        match publish_properties(block).len == block.len() {
+            true => Ok(rest),
+            false => Err(Fault::UnreadableProperty),
+        }
+    };
+
+    let body = packet.get(header.len..).unwrap_or_default();
+    let &[_level, flags, _, _, ref rest @ ..] = skip_binary(body)? else {
+        return Err(beyond(body));
+    };
+    let mut rest = skip_binary(skip_properties(rest)?)?;
+    if flags & WILL != 0 {
+        rest = skip_binary(skip_binary(skip_properties(rest)?)?)?;
+    }
+
+    // In MQTT 3.1, the Remaining Length takes precedence over these two flags (MQTT 3.1 §3.1).
+    let may_omit = body.starts_with(NAME_OF_3_1);
+    for flag in [USER_NAME, PASSWORD] {
+        if flags & flag != 0 && !(may_omit && rest.is_empty()) {
+            rest = skip_binary(rest)?;
+        }
+    }
+
+    match rest.len() {
+        0 => Ok(()),
+        surplus => Err(Fault::SurplusBytes {
+            at: packet_len - surplus,
+            packet_len,
+        }),
+    }
+}
+
 /// Reads the Keep Alive in seconds (MQTT 5.0 §3.1.2.10) from a complete CONNECT.
 #[doc(hidden)]
 pub fn keep_alive(header: &FixedHeader, packet: &[u8]) -> Option<u16> {
@@ -226,9 +269,11 @@ fn properties(version: Version, input: &[u8]) -> Field<'_, &[u8]> {
     }
 }
 
-const NAMES: [&[u8]; 2] = [b"\0\x04MQTT", b"\0\x06MQIsdp"];
+const NAME_OF_3_1: &[u8] = b"\0\x06MQIsdp";
+const NAMES: [&[u8]; 2] = [b"\0\x04MQTT", NAME_OF_3_1];
 
 const AUTHENTICATION_METHOD: usize = 0x15;
 const USER_NAME: u8 = 0x80;
+const PASSWORD: u8 = 0x40;
 const WILL: u8 = 0x04;
 const WILL_QOS: u8 = 0x18;

@@ -1,11 +1,12 @@
 //! MQTT 3.1, 3.1.1 and 5.0: reads fixed headers, CONNECT and the head of a PUBLISH, and encodes
 //! sizegate's own packets.
 //!
-//! Only the parts of the grammar that a size limit needs are parsed, and the boundaries between
+//! Only the values that a size limit needs are read, and the boundaries between fields and
 //! packets. Everything else is for the receiver to check.
 
 pub(crate) mod connack;
 mod connect;
+mod control;
 mod encode;
 mod fault;
 mod fields;
@@ -21,12 +22,13 @@ pub use connack::{
     assigned_client_id, maximum_packet_size, server_keep_alive, with_maximum_packet_size,
 };
 pub use connect::{
-    Connect, ConnectStart, Credentials, Version, Will, connect, connect_start, credentials,
-    keep_alive,
+    Connect, ConnectStart, Credentials, Version, Will, check_connect, connect, connect_start,
+    credentials, keep_alive,
 };
+pub use control::ControlFields;
 pub use encode::{Acknowledgement, acknowledgement, connack, disconnect, publish_head};
 pub use fault::Fault;
 pub use fixed_header::{FixedHeader, PacketType, fixed_header, packet_len};
-pub use publish::{Publish, PublishProperties, QoS, publish, publish_properties};
+pub use publish::{Publish, PublishProperties, QoS, next_properties, publish, publish_properties};
 pub use reason::reason_name;
 pub use straight::{CommonPublish, common_publish};

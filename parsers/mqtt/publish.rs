@@ -102,6 +102,20 @@ pub fn publish_properties(bytes: &[u8]) -> PublishProperties {
     read
 }
 
+/// Reads the properties at the front of `input`, of which `left` bytes remain in their packet. Waits for the first
+/// one. The length is 0 if that one is unknown, or longer than `left`.
+pub fn next_properties(input: &[u8], left: usize) -> Parsed<PublishProperties> {
+    let arrived = input.get(..left).unwrap_or(input);
+    let read = publish_properties(arrived);
+    match read.len == 0 && arrived.len() < left.min(MAX_PROPERTY_LEN) {
+        true => Parsed::NeedMore(input.len() + 1),
+        false => Parsed::Value(read),
+    }
+}
+
+/// A User Property of two strings behind a padded identifier.
+const MAX_PROPERTY_LEN: usize = 4 + 2 * (2 + 65_535);
+
 /// The quality of service of a PUBLISH, with the packet identifier for QoS 1 and 2.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum QoS {

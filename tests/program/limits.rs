@@ -44,7 +44,10 @@ fn names_that_clients_choose_add_no_metrics() {
 
 #[test]
 fn a_subscribe_may_be_as_large_as_a_message_unless_the_control_size_is_given() {
-    let subscribe = mqtt::packet(0x82, &[1; 159_000]);
+    let filters = [mqtt::text(&"t".repeat(156)), vec![1]]
+        .concat()
+        .repeat(1_000);
+    let subscribe = mqtt::packet(0x82, &[&[0, 1, 0], &filters[..]].concat());
     let conversation = Conversation::start(&["--max-message-size=1Mi"]);
     let (mut client, mut broker) = conversation.greeted("mqtt");
     std::thread::scope(|scope| {

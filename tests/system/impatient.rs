@@ -125,11 +125,43 @@ fn paho_is_told_no_success_for_a_message_that_it_repeats_after_a_break() {
         let sidecar = Sidecar::start(mosquitto.address, &LIMIT);
         let valve = Valve::start(sidecar.listen());
         valve.break_after(100_000);
-        let paho = Running::client("paho_resumes.py", &[&valve.address.port().to_string()]);
+        let paho = Running::client(
+            "paho_resumes.py",
+            &[&valve.address.port().to_string(), "5.0"],
+        );
         let results = ["succeeded", "failed", "succeeded"];
         assert_eq!(
             paho.json(),
             json!({"resumed": [false, true], "results": results})
         );
+    }
+}
+
+/// RabbitMQ knows no PUBREL. MQTT 3 has no refusal, so the large message seems to succeed.
+#[test]
+fn paho_goes_on_at_rabbitmq_after_a_break_in_a_refused_message_of_qos_2() {
+    for release in [Release::V3, Release::V4] {
+        let sidecar = Sidecar::start(RabbitMq::shared(release).mqtt, &LIMIT);
+        let valve = Valve::start(sidecar.listen());
+        valve.break_after(100_000);
+        let port = valve.address.port().to_string();
+        let paho = Running::client("paho_resumes.py", &[&port, "3.1.1"]);
+        assert_eq!(
+            paho.json(),
+            json!({"resumed": [false, true], "results": (["succeeded"; 3])})
+        );
+    }
+}
+
+/// ProtonJ2 does this. RabbitMQ 4 would ignore some of the begins.
+#[test]
+fn sessions_that_follow_each_other_at_once_are_all_answered_by_rabbitmq() {
+    for (broker, _) in [Release::V3, Release::V4].map(rabbitmq) {
+        let sidecar = Sidecar::start(broker, &LIMIT);
+        let mut client = amqp10_client(sidecar.listen(), "impatient");
+        client.send([amqp10::end(), amqp10::begin(None)].concat().repeat(20));
+        for _ in 0..20 {
+            Frame::read_until(&mut client, BEGIN);
+        }
     }
 }

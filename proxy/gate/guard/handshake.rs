@@ -74,6 +74,11 @@ impl Guard {
         self.handshake.state = HandshakeStage::Accepted;
     }
 
+    /// Whether the broker has accepted the client, and not merely ended the handshake.
+    pub(crate) fn is_accepted(&self) -> bool {
+        self.handshake.is_accepted()
+    }
+
     /// Records that no answer of the broker is awaited any more.
     pub(crate) fn end_handshake(&mut self) {
         self.handshake.state = self.handshake.state.max(HandshakeStage::Ended);

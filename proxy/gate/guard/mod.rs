@@ -171,6 +171,11 @@ impl Guard {
         self.names.identity()
     }
 
+    /// The names by which a later connection of the client is recognized.
+    pub(crate) fn verified_identity(&self) -> Identity<'_> {
+        self.names.verified().0
+    }
+
     pub(crate) fn quota_names(&self) -> QuotaNames<'_> {
         let (given, other) = self.names.verified();
         QuotaNames {
@@ -259,6 +264,12 @@ impl Guard {
 
     pub(crate) fn broker(&self) -> BrokerKind {
         self.broker
+    }
+
+    /// Whether the AMQP 1.0 broker may take links of one name for one link. That is assumed until its open.
+    #[inline]
+    pub(crate) fn may_join_links(&self) -> bool {
+        !self.has_met_rabbitmq && self.broker != BrokerKind::BrokerJ
     }
 
     /// Records the product and the version that the client announces.

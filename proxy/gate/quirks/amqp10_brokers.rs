@@ -50,5 +50,14 @@ impl BrokerKind {
     }
 }
 
+/// Whether the broker that has sent this open may ignore a begin while the channel's last session is still ending.
+/// RabbitMQ does so from version 4 on.
+pub(crate) fn may_ignore_early_begin(open: &Performative<'_>) -> bool {
+    let is_version_3 = open
+        .text_property("version")
+        .is_some_and(|it| it.starts_with("3."));
+    BrokerKind::of(open) == BrokerKind::RabbitMq && !is_version_3
+}
+
 /// The annotations in which Artemis names the address and the queue from which it has moved a message.
 pub(crate) const ARTEMIS_ORIGINS: [&str; 2] = ["x-opt-ORIG-ADDRESS", "x-opt-ORIG-QUEUE"];

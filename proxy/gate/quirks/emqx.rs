@@ -7,6 +7,8 @@
 use parsers::Parsed;
 use parsers::mqtt::FixedHeader;
 
+use crate::walk::MAX_AWAITED;
+
 /// How the refused deliveries of a connection are acknowledged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum DeliveryRefusal {
@@ -31,7 +33,7 @@ impl DeliveryRefusal {
             return Parsed::Value(());
         }
         let len = header.packet_len();
-        if len > ceiling.min(MAX_SEARCHED) {
+        if len > ceiling.min(MAX_AWAITED) {
             self.lose_track();
             return Parsed::Value(());
         }
@@ -60,5 +62,3 @@ impl DeliveryRefusal {
 }
 
 const QUEUE_PREFIXES: [&[u8]; 2] = [b"$queue/", b"$q/"];
-/// A longer SUBSCRIBE is streamed unread. This one fits the buffer that each client has from its start.
-const MAX_SEARCHED: usize = 4_096;

@@ -2,6 +2,7 @@
 
 pub(crate) mod amqp10;
 pub(crate) mod mqtt;
+pub(crate) mod releases;
 pub(crate) mod repeats;
 pub(crate) mod unadvertised;
 
@@ -10,6 +11,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::{Acquire, Release};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use self::releases::DoubtedReleases;
 use self::unadvertised::UnadvertisedClients;
 use crate::policy::{ByteSize, Policy};
 
@@ -54,6 +56,8 @@ struct LatestSettings {
     settings: Mutex<Option<Arc<Settings>>>,
     /// This outlasts each reload.
     unadvertised: UnadvertisedClients,
+    /// So does this.
+    releases: DoubtedReleases,
 }
 
 impl Settings {
@@ -103,6 +107,11 @@ impl Settings {
     /// The clients that have shown that they mishandle an advertised limit.
     pub(crate) fn unadvertised(&self) -> &UnadvertisedClients {
         &self.version.latest.unadvertised
+    }
+
+    /// The MQTT clients whose broker may know no PUBREL.
+    pub(crate) fn doubted_releases(&self) -> &DoubtedReleases {
+        &self.version.latest.releases
     }
 }
 

@@ -328,5 +328,8 @@ fn walk<P: FrameHandler>(
 /// that never reads its answers costs no more memory. A stalled side may be owed twice as much, so that its
 /// input continues if the protocol omits further answers.
 pub(crate) const MAX_TO_SEND: usize = 64 * 1024;
+/// The longest frame that a protocol awaits whole only to check its fields. It fits the buffer that each client has from
+/// its start.
+pub(crate) const MAX_AWAITED: usize = 4_096;
 /// The maximum number of decisions before a step. No protocol needs nearly as many.
 const MAX_DECISIONS: usize = 64;

@@ -1,4 +1,4 @@
-"""Publishes a small, a large and a small message at QoS 2 in a lasting session of MQTT 5.0: paho_resumes.py PORT
+"""Publishes a small, a large and a small message at QoS 2 in a lasting session: paho_resumes.py PORT 5.0|3.1.1
 
 paho reconnects by itself if its connection breaks, and repeats the message. Prints the Session Present of each CONNACK,
 and what the application is told about each message.
@@ -14,13 +14,19 @@ from paho.mqtt.properties import Properties
 
 resumed = []
 failed = queue.Queue()
-client = mqtt.Client(mqtt.CallbackAPIVersion.VERSION2, client_id="resuming", protocol=mqtt.MQTTv5)
+lasting = Properties(PacketTypes.CONNECT)
+lasting.SessionExpiryInterval = 600
+if sys.argv[2] == "5.0":
+    client = mqtt.Client(mqtt.CallbackAPIVersion.VERSION2, client_id="resuming", protocol=mqtt.MQTTv5)
+else:
+    client = mqtt.Client(mqtt.CallbackAPIVersion.VERSION2, client_id="resuming", clean_session=False)
+    lasting = None
 client.on_connect = lambda _client, _data, flags, *_: resumed.append(flags.session_present)
 client.on_publish = lambda _client, _data, _id, reason, _properties: failed.put(reason.is_failure)
 
-lasting = Properties(PacketTypes.CONNECT)
-lasting.SessionExpiryInterval = 600
 client.connect("127.0.0.1", int(sys.argv[1]), properties=lasting)
+# RabbitMQ keeps a session only for a subscriber.
+client.subscribe("resumed/other", qos=1)
 client.loop_start()
 
 results = []

@@ -6,7 +6,9 @@ use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::time::Instant;
 
-use parsers::amqp091::{Channel, FrameHeader, FrameType, Version, encode, frame_header};
+use parsers::amqp091::{
+    Channel, FrameFields, FrameHeader, FrameType, Version, encode, frame_header,
+};
 
 use super::Halt;
 use super::channel::ConfirmWait;
@@ -134,7 +136,7 @@ pub(super) enum Layer {
 }
 
 /// A frame that has arrived in part.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub(super) struct Partial {
     /// Its header.
     pub(super) header: FrameHeader,
@@ -142,6 +144,8 @@ pub(super) struct Partial {
     pub(super) passes: bool,
     /// The size of the allowed message that it completes.
     pub(super) completes: Option<u64>,
+    /// Its last fields, which stand behind a long string and are checked together with the frame-end.
+    pub(super) unchecked: Option<Box<FrameFields>>,
 }
 
 /// The end of a connection that waits for the broker, as a channel does in [`ConfirmWait`]. Meanwhile the client is not read.
@@ -150,6 +154,13 @@ pub(super) struct PendingClose {
     pub(super) why: CloseReason,
     /// Runs once the broker has accepted the client.
     pub(super) timer: Timer,
+}
+
+impl Partial {
+    /// The bytes that no decision covers: the unchecked fields and the frame-end.
+    pub(super) fn undecided(&self) -> usize {
+        1 + self.unchecked.as_ref().map_or(0, |fields| fields.left())
+    }
 }
 
 impl Peer {
@@ -338,9 +349,9 @@ impl FrameHandler for Connection {
         input: &[u8],
         recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
-        match self.common_frame(from, input, recorder) {
-            Some(len) => Ok(len),
-            None => self.next_frame(from, input, recorder),
+        match self.fast_path(from, input, recorder) {
+            0 => self.next_frame(from, input, recorder),
+            run => Ok(run),
         }
     }
 
@@ -352,11 +363,12 @@ impl FrameHandler for Connection {
         self.is_ending_for(from) && self.sides.of(from).partial.is_none()
     }
 
-    /// Of a partial frame, only the frame-end is undecided.
     fn rest_of_frame(&self, from: Side) -> Option<Leftover> {
-        Some(match self.sides.of(from).partial?.passes {
-            true => Leftover::lost(1),
-            false => Leftover::harmless(1),
+        let partial = self.sides.of(from).partial.as_ref()?;
+        let len = partial.undecided() as u64;
+        Some(match partial.passes {
+            true => Leftover::lost(len),
+            false => Leftover::harmless(len),
         })
     }
 

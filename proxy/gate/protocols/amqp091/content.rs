@@ -4,8 +4,8 @@
 //! header usually follows directly. If frames of other channels come between them, the method is kept.
 
 use parsers::amqp091::{
-    Channel, Common, CommonMethod, Fault, FrameHeader, FrameType, content_header, frame_header,
-    method,
+    Channel, Common, CommonMethod, ContentHeader, Fault, FrameHeader, FrameType, check_fields,
+    content_header, frame_header, method, properties_fit,
 };
 
 use super::Halt;
@@ -20,7 +20,7 @@ use crate::contract::{Direction, Meter, Recorder, Side, VerdictKind};
 use crate::guard::{Excess, observe_control};
 use crate::policy::Verdict;
 use crate::policy::rules::subject::AmqpSize;
-use crate::walk::{Decision, arrived};
+use crate::walk::{Decision, MAX_AWAITED, arrived};
 
 impl Connection {
     /// Reads a complete message in its most common form. Returns whether it is forwarded; if not, it is
@@ -33,7 +33,7 @@ impl Connection {
         recorder: &mut Recorder<'_>,
     ) -> bool {
         let (direction, method) = match (from, common.method) {
-            (Side::Client, CommonMethod::Publish(publish)) => {
+            (Side::Client, CommonMethod::Publish(publish)) if properties_fit(common.properties) => {
                 (Direction::ToBroker, ContentMethod::Publish(publish))
             }
             (Side::Broker, CommonMethod::Deliver(deliver)) if !self.skips_jobs => {
@@ -240,6 +240,20 @@ impl Connection {
         self.guard.check_control(from, len, limit)?;
         // Check the frame before any state changes, because it may be read again.
         header.whole(input)?;
+        let state = self.channels.get(channel).ok_or_else(unexpected)?;
+        let is_checked = from == Side::Client && state.contents.client.passes();
+        let is_long = len > MAX_AWAITED.min(self.guard.max_control_size());
+        if is_checked && is_long {
+            self.check_long_head(header, input)?;
+        } else if is_checked {
+            let frame = arrived(header.whole(input)?)?;
+            if !frame
+                .get(ContentHeader::PROPERTIES_AT..header.end_at())
+                .is_some_and(properties_fit)
+            {
+                check_fields(self.version, header, frame)?;
+            }
+        }
 
         let state = self.channels.get_mut(channel).ok_or_else(unexpected)?;
         let due = state.contents.of_mut(from);
@@ -252,7 +266,10 @@ impl Connection {
         match *due {
             Content::Body(Fate::Passes { uncounted }, left) => {
                 let completes = uncounted.filter(|_| left == 0);
-                self.pass_content(from, header, input, completes, recorder)
+                match is_checked && is_long {
+                    true => self.pass_long(header, input, completes),
+                    false => self.pass_content(from, header, input, completes, recorder),
+                }
             }
             _ => self.drop_frame(from, header, input),
         }

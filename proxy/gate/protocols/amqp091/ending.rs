@@ -265,7 +265,7 @@ impl Connection {
 
     /// Whether the other side has been sent an incomplete frame of this one.
     pub(super) fn is_within_frame(&self, from: Side) -> bool {
-        let partial = &self.sides.of(from).partial;
+        let partial = self.sides.of(from).partial.as_ref();
         partial.is_some_and(|partial| partial.passes) && !self.sides.of(from.other()).is_cut
     }
 

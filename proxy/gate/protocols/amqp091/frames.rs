@@ -2,32 +2,43 @@
 
 use parsers::Parsed;
 use parsers::amqp091::{
-    Channel, Fault, FrameHeader, FrameType, Malformed, Method, common_content, frame_header, method,
+    Channel, Fault, FrameFields, FrameHeader, FrameType, Malformed, Method, check_fields,
+    common_content, frame_header, method,
 };
 
 use super::Halt;
 use super::connection::{Close, Connection, Layer, Partial};
+use super::incoming::ContentMethod;
 use crate::contract::{Meter, Recorder, Side};
 use crate::guard::observe_control;
 use crate::walk::{FrameHandler, LastFrame, arrived};
 
 impl Connection {
-    /// A faster version of [`Connection::next_frame`] for complete messages in their most common form.
+    /// A faster version of [`Connection::next_frame`] for a run of complete messages in their most common form. Returns
+    /// its length.
     #[inline]
-    pub(super) fn common_frame(
+    pub(super) fn fast_path(
         &mut self,
         from: Side,
         input: &[u8],
         recorder: &mut Recorder<'_>,
-    ) -> Option<usize> {
+    ) -> usize {
         let peer = self.sides.of(from);
         let is_plain = peer.layer == Layer::Opened
             && peer.partial.is_none()
             && !self.close.has_ended()
             && self.is_accepted();
-        let common = is_plain.then(|| common_content(input))??;
-        self.common(from, &common, recorder)
-            .then(|| common.total_len())
+        if !is_plain {
+            return 0;
+        }
+
+        let mut rest = input;
+        while let Some(common) = common_content(rest)
+            && self.common(from, &common, recorder)
+        {
+            rest = rest.get(common.total_len()..).unwrap_or_default();
+        }
+        input.len() - rest.len()
     }
 
     /// Reads the first frame of `input`. Returns its length if it is forwarded unchanged.
@@ -104,8 +115,9 @@ impl Connection {
         recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         if header.frame_type == FrameType::Heartbeat {
-            if header.size > 0 {
+            if header.size > 0 && from == Side::Client {
                 self.guard.check_unreadable(from)?;
+                return Err(fault(FrameHeader::LEN, Fault::TrailingOctets));
             }
             // A heartbeat before open-ok is fatal to amqplib and aio-pika.
             if self.was_held && from == Side::Broker && !self.is_accepted() {
@@ -126,7 +138,7 @@ impl Connection {
                     return self.long_method(from, header, input, recorder);
                 }
                 let frame = arrived(header.whole(input)?)?;
-                let method = method(self.version, header, frame)?;
+                let method = self.read_method(from, header, frame)?;
                 if header.channel == Channel(0) {
                     if from == Side::Broker {
                         self.note_broker_method(&method, frame);
@@ -148,6 +160,24 @@ impl Connection {
             FrameType::Header => self.content_header(from, header, input, recorder),
             _ => self.body(from, header, input, recorder),
         }
+    }
+
+    /// Reads a complete method. A client's arguments have to end where their frame does.
+    #[inline]
+    fn read_method<'a>(
+        &self,
+        from: Side,
+        header: &FrameHeader,
+        frame: &'a [u8],
+    ) -> Result<Method<'a>, Halt> {
+        let method = method(self.version, header, frame)?;
+        // The parser has read these to their end.
+        let is_checked =
+            matches!(method, Method::BasicAck(_)) || ContentMethod::of(&method).is_some();
+        if from == Side::Client && !is_checked {
+            check_fields(self.version, header, frame)?;
+        }
+        Ok(method)
     }
 
     /// Forwards a method that is too long to be read. Methods with a content are never that long.
@@ -175,7 +205,11 @@ impl Connection {
         };
         self.guard.check_control(from, len, limit)?;
 
-        let passing = self.pass(from, header, input)?;
+        let passing = match len <= limit {
+            true => self.pass_long(header, input, None)?,
+            // Nothing is enforced.
+            false => self.pass(from, header, input)?,
+        };
         observe_control(from, len, limit, recorder);
         if let Some(state) = self.channels.get_mut(header.channel) {
             state.consumers.request();
@@ -207,8 +241,42 @@ impl Connection {
             header: *header,
             passes: true,
             completes: None,
+            unchecked: None,
         });
         Ok(header.end_at())
+    }
+
+    /// Forwards a long method or content header of the client up to the end of its long string or table, without
+    /// waiting for that text. `completes` is the size of the allowed message whose last frame it is.
+    #[cold]
+    pub(super) fn pass_long(
+        &mut self,
+        header: &FrameHeader,
+        input: &[u8],
+        completes: Option<u64>,
+    ) -> Result<usize, Halt> {
+        let fields = self.check_long_head(header, input)?;
+        self.sides.client.partial = Some(Partial {
+            header: *header,
+            passes: true,
+            completes,
+            unchecked: Some(Box::new(fields)),
+        });
+        Ok(fields.checked())
+    }
+
+    /// Checks the fields that [`Connection::pass_long`] forwards, and returns the others.
+    #[cold]
+    pub(super) fn check_long_head(
+        &self,
+        header: &FrameHeader,
+        input: &[u8],
+    ) -> Result<FrameFields, Halt> {
+        let fields = arrived(FrameFields::new(self.version, header, input)?)?;
+        match fields.check_next(input.get(fields.checked()..).unwrap_or_default())? {
+            Parsed::Value(rest) => Ok(rest),
+            Parsed::NeedMore(bytes) => Err(Halt::NeedMore(fields.checked() + bytes)),
+        }
     }
 
     /// Forwards a frame of a content. `completes` is the size of the allowed message whose last frame it is.
@@ -250,18 +318,22 @@ impl Connection {
         Err(Halt::drop(len))
     }
 
-    /// Reads the frame-end of a frame that has arrived in part.
+    /// Reads the frame-end of a frame that has arrived in part, and the unchecked fields before it.
     fn frame_end(&mut self, from: Side, input: &[u8], meter: &mut Meter) -> Result<usize, Halt> {
         let peer = self.sides.of_mut(from);
-        let (Some(partial), Some(&next)) = (&peer.partial, input.first()) else {
-            return Err(Halt::NeedMore(1));
+        let partial = peer.partial.as_ref().expect("a frame has arrived in part");
+        let len = partial.undecided();
+        let Some([fields @ .., last]) = input.get(..len) else {
+            return Err(Halt::NeedMore(len));
         };
         let Partial {
             header,
             passes,
             completes,
+            ref unchecked,
         } = *partial;
-        if let Err(fault) = header.check_end(next) {
+        let checked = unchecked.as_ref().map_or(Ok(()), |it| it.check_all(fields));
+        if let Err(fault) = checked.and(header.check_end(*last)) {
             let other = self.sides.of_mut(from.other());
             other.is_cut |= passes;
             if passes {
@@ -272,7 +344,11 @@ impl Connection {
         peer.partial = None;
         self.frame_ended(from, &header)?;
         self.count_completed(from, completes, meter);
-        if passes { Ok(1) } else { Err(Halt::drop(1)) }
+        if passes {
+            Ok(len)
+        } else {
+            Err(Halt::drop(len))
+        }
     }
 
     /// Drops a frame after its channel or the connection was closed, unless it belongs to the closing.
@@ -291,7 +367,7 @@ impl Connection {
             return self.drop_frame(from, header, input);
         }
 
-        let method = method(self.version, header, arrived(header.whole(input)?)?)?;
+        let method = self.read_method(from, header, arrived(header.whole(input)?)?)?;
         match (header.channel, from, &method) {
             (Channel(0), _, Method::ConnectionCloseOk) => {
                 self.sides.of_mut(from).layer = Layer::Closed

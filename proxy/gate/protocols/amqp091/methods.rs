@@ -225,6 +225,7 @@ impl Connection {
 
         // Queue names and prefetches are kept only below half the ceiling, so that they never end a connection.
         let has_room = self.channels.weight() < Channels::MAX_WEIGHT / 2;
+        let has_spare_room = self.channels.weight() < Channels::MAX_WEIGHT / 8;
         let keeps_queue = self.needs_queues() && has_room;
         let Some(state) = self.channels.get_mut(channel) else {
             return Ok(());
@@ -277,7 +278,11 @@ impl Connection {
             // The broker has cancelled it too, but still answers sizegate.
             (Side::Broker, Method::BasicCancel(it)) if consumers.is_stopping(it.consumer_tag) => {}
             (Side::Broker, Method::BasicCancelOk(tag)) => consumers.cancel_ok(tag),
-            (Side::Broker, Method::BasicCancel(cancel)) => consumers.end(cancel.consumer_tag),
+            // Most of these never return, so they must leave room for the queue names of running consumers.
+            (Side::Broker, Method::BasicCancel(it)) if has_spare_room => {
+                consumers.suspend(it.consumer_tag)
+            }
+            (Side::Broker, Method::BasicCancel(it)) => consumers.end(it.consumer_tag),
             (Side::Client, Method::BasicGet(get)) => consumers.get(get),
             (Side::Broker, Method::BasicGetEmpty) => consumers.get_answered(),
             _ => return Ok(()),

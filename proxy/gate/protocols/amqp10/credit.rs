@@ -114,6 +114,11 @@ impl LinkCredit {
         self.begun = self.begun.wrapping_add(deliveries);
     }
 
+    /// Whether the sender has begun any delivery.
+    pub(super) fn has_begun(&self) -> bool {
+        self.begun != 0
+    }
+
     /// Counts a delivery that the receiver is not sent.
     pub(super) fn refuse(&mut self) {
         self.refused = self.refused.wrapping_add(1);

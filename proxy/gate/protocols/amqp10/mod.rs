@@ -14,6 +14,7 @@
 //! | | `head` | finds the size in the first sections of a message |
 //! | | `store`, `room` | keep the sessions and the links, and bound their memory |
 //! | | `late` | counts the transfers that follow the client's own close |
+//! | | `session/namesakes`, `session/unfinished` | keep a broker from joining what is counted apart |
 //! | refuse | `answer` | chooses the outcome |
 //! | | `refuse` | writes sizegate's own frames |
 //! | | `reports` | reports the message once its size is known |

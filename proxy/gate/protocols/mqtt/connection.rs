@@ -9,6 +9,7 @@ use super::client::{Client, OWN_MAXIMUM};
 use super::codes::{PACKET_TOO_LARGE, QUOTA_EXCEEDED, SUCCESS};
 use super::peer::Peer;
 use super::pings::{PINGRESP, Pings};
+use super::qos_2::{BrokerQos2, ForwardedIds};
 use super::refuse::{Answer, Answers};
 use super::releases::Releases;
 use super::{Halt, Stage, VhostSource};
@@ -37,6 +38,8 @@ pub(super) struct Connection {
     /// already read.
     pub(super) answers: Answers,
     pub(super) releases: Releases,
+    pub(super) broker_qos_2: BrokerQos2,
+    pub(super) forwarded_qos_2: ForwardedIds,
     /// Whether a message can be dropped on the way to the client; not after a disconnect.
     pub(super) answers_broker: bool,
     /// Acknowledgements to send to the broker on the client's behalf; none before its first QoS 1 or 2 message.
@@ -88,6 +91,8 @@ impl Connection {
             sides: PerSide::default(),
             answers: Answers::default(),
             releases: Releases::default(),
+            broker_qos_2: BrokerQos2::default(),
+            forwarded_qos_2: ForwardedIds::default(),
             answers_broker: false,
             broker_acks: None,
             pings: Pings::default(),
@@ -228,8 +233,8 @@ impl FrameHandler for Connection {
 
     fn stop_writing(&mut self) {
         self.stage = Stage::Disconnected;
-        self.sides.client.long_properties = None;
-        self.sides.broker.long_properties = None;
+        self.sides.client.rest = None;
+        self.sides.broker.rest = None;
         self.forget_answers();
     }
 
@@ -263,7 +268,7 @@ impl FrameHandler for Connection {
     #[inline]
     fn drops_all(&self, from: Side) -> bool {
         (self.stage, from) == (Stage::Disconnected, Side::Client)
-            && self.sides.client.long_properties.is_none()
+            && self.sides.client.rest.is_none()
             && !self.guard.is_unread()
             && (!self.guard.only_observes() || self.is_refused())
     }
@@ -302,8 +307,8 @@ impl FrameHandler for Connection {
 
     /// Nothing can be sent in the middle of a forwarded packet.
     fn may_send(&self, to: Side) -> bool {
-        let rest = self.sides.of(to.other()).long_properties.as_ref();
-        rest.is_none_or(|rest| !rest.fate.is_forwarded())
+        let rest = self.sides.of(to.other()).rest.as_ref();
+        rest.is_none_or(|rest| !rest.is_forwarded())
     }
 
     fn must_wait(&self, from: Side) -> bool {

@@ -16,6 +16,11 @@ impl EndHandler for Connection {
     const READS_BROKER_TO_THE_END: bool = true;
 
     fn malformed(&mut self, side: Side, fault: Fault) {
+        // The receiver has got a part of this packet, and would take sizegate's own packets for the rest.
+        if (self.sides.of_mut(side).rest.take()).is_some_and(|rest| rest.is_forwarded()) {
+            self.sides.of_mut(side.other()).walk.to_send.clear();
+        }
+
         if !self.tolerate(side, fault.to_string()) {
             let why = (MALFORMED_PACKET, fault.to_string());
             self.end(Ending::by(side, Reason::Malformed), Some(why));
@@ -67,6 +72,8 @@ impl EndHandler for Connection {
     }
 
     fn ended(&mut self, ending: Ending) {
+        self.record_unanswered_release();
+
         let has_left = ending.side == Some(Side::Client)
             && matches!(ending.reason, Reason::Closed | Reason::Reset);
         if let Some(delivery) = self.long_delivery.take().filter(|_| has_left) {

@@ -5,8 +5,8 @@
 
 use parsers::internal::has_shared_subscriptions;
 use parsers::mqtt::{
-    FixedHeader, Version, assigned_client_id, connect, connect_start, credentials, keep_alive,
-    maximum_packet_size, packet_len, server_keep_alive, with_maximum_packet_size,
+    FixedHeader, Version, assigned_client_id, check_connect, connect, connect_start, credentials,
+    keep_alive, maximum_packet_size, packet_len, server_keep_alive, with_maximum_packet_size,
 };
 
 use super::client::{Client, log_in};
@@ -61,6 +61,7 @@ impl Connection {
     ) -> Result<usize, Halt> {
         self.client = Some(Client::unread(version));
         let connect = connect(header, version, packet)?;
+        check_connect(header, version, packet)?;
         let credentials = credentials(header, version, packet);
         let client = self
             .client

@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU16;
 
-use parsers::mqtt::{FixedHeader, Publish, packet_len};
+use parsers::mqtt::{Fault, FixedHeader, Publish, packet_len, publish_properties};
 
 use super::aliases::{Aliases, ReceiverAlias};
 use super::client::Client;
@@ -11,7 +11,6 @@ use super::{Halt, MessageSize};
 use crate::contract::Side;
 use crate::guard::{Excess, Guard};
 use crate::policy::{ByteSize, Limit, OnOversize};
-use crate::walk::arrived;
 
 /// A PUBLISH with a known topic.
 #[derive(Clone, Copy)]
@@ -196,11 +195,17 @@ fn topic<'a>(
         });
     }
 
-    let alias = match publish.properties_len {
-        0 => None,
-        _ => arrived(publish.topic_alias(head.header, head.packet))?,
-    };
-    let Some(alias) = alias.filter(|_| sender.has_aliases) else {
+    if publish.properties_len == 0 {
+        return Ok((own, AliasUse::None));
+    }
+    let properties = publish.properties(head.header, head.packet);
+    let properties = properties.ok_or(Halt::NeedMore(publish.head_len(head.header)))?;
+    let read = publish_properties(properties);
+    if read.len < properties.len() && head.from == Side::Client {
+        return Err(Fault::UnreadableProperty.into());
+    }
+
+    let Some(alias) = read.topic_alias().filter(|_| sender.has_aliases) else {
         return Ok((own, AliasUse::None));
     };
     if !publish.topic.is_empty() {

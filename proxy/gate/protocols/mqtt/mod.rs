@@ -2,7 +2,7 @@
 //!
 //! The topic and the length of a PUBLISH decide on it. If it is over its limit, it is dropped as it
 //! arrives, and answered after its last byte. This module reads control packets and packet identifiers.
-//! The receiver checks whether a packet is valid, and the policy holds the limits.
+//! A client's fields have to end where their packet does. The receiver checks their values, and the policy holds the limits.
 //!
 //! `packets` reads each packet, and passes it to `handshake` or `publish`. `measure` finds the size and the verdict of a
 //! PUBLISH that may be refused, and `refuse` queues the answer. `ending` closes the connection.
@@ -22,6 +22,7 @@ mod packets;
 mod peer;
 mod pings;
 mod publish;
+mod qos_2;
 mod refuse;
 mod releases;
 #[cfg(test)]

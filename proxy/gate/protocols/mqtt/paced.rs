@@ -14,8 +14,8 @@ impl PacedHandler for Connection {
 
     fn outline(&self, input: &[u8]) -> Outline {
         use PacketType::{Pingreq, Puback, Pubcomp, Publish, Pubrec, Pubrel};
-        if let Some(properties) = &self.sides.client.long_properties {
-            return Outline::Part(properties.left);
+        if let Some(rest) = &self.sides.client.rest {
+            return Outline::Part(rest.left());
         }
         match fixed_header(input) {
             _ if self.stage == Stage::Disconnected => Outline::REST,

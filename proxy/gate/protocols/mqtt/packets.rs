@@ -1,16 +1,19 @@
 //! Reads the next packet of a side. It leaves CONNECT and CONNACK to `handshake`, and a PUBLISH to `publish`.
 
 use parsers::internal::server_reference;
-use parsers::mqtt::{FixedHeader, PacketType, Version, common_publish, fixed_header, publish};
+use parsers::mqtt::{
+    ControlFields, FixedHeader, PacketType, Version, common_publish, fixed_header, publish,
+};
 
 use super::client::Client;
 use super::codes::{PACKET_TOO_LARGE, SERVER_MOVED, USE_ANOTHER_SERVER, disconnect_reason};
 use super::connection::Connection;
 use super::measure::PublishHead;
-use super::refuse::Answer;
+use super::peer::PacketRest;
+use super::qos_2::BrokerQos2;
 use super::{Fault, Halt, Stage};
 use crate::contract::{BrokerLimit, LimitSign, Meter, Notice, Recorder, Side, VerdictKind};
-use crate::walk::{FrameHandler, arrived};
+use crate::walk::{FrameHandler, MAX_AWAITED, arrived};
 
 impl Connection {
     /// Reads the first packets of `input`. Returns their length if they are forwarded unchanged.
@@ -21,11 +24,11 @@ impl Connection {
         input: &[u8],
         recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
-        if self.sides.of(from).long_properties.is_some() {
-            return self
-                .sides
-                .of_mut(from)
-                .read_properties(from.direction(), input, recorder);
+        if self.sides.of(from).rest.is_some() {
+            let peer = self.sides.of_mut(from);
+            let len = peer.read_rest(from.direction(), input, recorder)?;
+            self.guard.admitted(from, len, recorder);
+            return Ok(len);
         }
 
         let version = match (self.stage, from, &self.client) {
@@ -121,7 +124,7 @@ impl Connection {
                     recorder,
                 )
             }
-            (_, Side::Client) => self.client_control(header, packet, recorder),
+            (_, Side::Client) => self.client_control(version, header, packet, recorder),
             (_, Side::Broker) => self.broker_control(version, header, packet, recorder),
         }
     }
@@ -129,17 +132,28 @@ impl Connection {
     /// A packet from the client other than PUBLISH.
     fn client_control(
         &mut self,
+        version: Version,
         header: &FixedHeader,
         packet: &[u8],
         recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         use PacketType as P;
+        if header.packet_type == P::Connect {
+            return Err(Halt::Malformed(Fault::SecondConnect));
+        }
+
         // All fields are read before any state changes, because an incomplete packet is read again.
+        let len = header.packet_len();
+        let unchecked = match (header.packet_type, header.remaining_length) {
+            // Most control packets are an acknowledgement with nothing but its identifier.
+            (P::Puback | P::Pubrec | P::Pubrel | P::Pubcomp, 2) => None,
+            _ => self.check_fields(version, header, packet)?,
+        };
+
         let mut acknowledged = None;
         let mut reason = 0;
         match header.packet_type {
-            P::Connect => return Err(Halt::Malformed(Fault::SecondConnect)),
-            P::Pubrel => self.pubrel(Side::Client, header, packet)?,
+            P::Pubrel => self.read_pubrel(Side::Client, header, packet)?,
             P::Puback | P::Pubrec if self.answers_broker || self.long_delivery.is_some() => {
                 acknowledged = packet_id(header, packet)?;
             }
@@ -156,7 +170,6 @@ impl Connection {
             _ => {}
         }
 
-        let len = header.packet_len();
         self.guard.admit(Side::Client, len)?;
         let limit = self.guard.streamed_ceiling(len);
         self.guard.control(Side::Client, len, limit, recorder)?;
@@ -186,7 +199,36 @@ impl Connection {
             _ => {}
         }
 
-        Ok(len)
+        let Some(fields) = unchecked else {
+            return Ok(len);
+        };
+        self.sides.client.rest = Some(Box::new(PacketRest::Control(fields)));
+        Ok(fields.checked())
+    }
+
+    /// Checks that the fields of a client's control packet end where the packet does. Of a long packet, it checks only
+    /// the head, and returns the fields that have to be checked as they arrive.
+    #[inline(never)]
+    fn check_fields(
+        &self,
+        version: Version,
+        header: &FixedHeader,
+        packet: &[u8],
+    ) -> Result<Option<ControlFields>, Halt> {
+        let len = header.packet_len();
+        let mut fields = arrived(ControlFields::new(header, version, packet)?)?;
+        if fields.left() == 0 {
+            return Ok(None);
+        }
+        if len > MAX_AWAITED.min(self.guard.max_control_size()) {
+            return Ok(Some(fields));
+        }
+
+        let packet = packet.get(..len).ok_or(Halt::NeedMore(len))?;
+        while let Some(rest @ [_, ..]) = packet.get(fields.checked()..) {
+            arrived(fields.check_next(rest)?)?;
+        }
+        Ok(None)
     }
 
     /// A packet from the broker other than PUBLISH.
@@ -210,7 +252,7 @@ impl Connection {
                 answer = two_bytes(header, packet)?
             }
             P::Disconnect if version == Version::V5 => reason = Some(reason_code(header, packet)?),
-            P::Pubrel => self.pubrel(Side::Broker, header, packet)?,
+            P::Pubrel => self.read_pubrel(Side::Broker, header, packet)?,
             // mosquitto's `message_size_limit` uses this code, although MQTT 5.0 §3.4.2.1 does not list it.
             P::Puback | P::Pubrec if header.remaining_length > 2 && version == Version::V5 => {
                 let code = packet
@@ -229,7 +271,13 @@ impl Connection {
         self.guard.control(Side::Broker, len, limit, recorder)?;
 
         match header.packet_type {
-            P::Puback | P::Pubrec | P::Pubcomp => self.answers.answered(),
+            P::Puback => self.answers.answered(),
+            P::Pubrec | P::Pubcomp => {
+                self.answers.answered();
+                if self.broker_qos_2 != BrokerQos2::Known {
+                    self.broker_knows_qos_2();
+                }
+            }
             // This answers a PINGREQ that sizegate has sent, or one that it has already answered itself.
             P::Pingresp if !self.pings.answered() => return Err(Halt::drop(len)),
             _ => {}
@@ -285,14 +333,11 @@ impl Connection {
         Ok(())
     }
 
-    /// Drops a PUBREL for a refused PUBLISH, and answers it.
-    fn pubrel(&mut self, from: Side, header: &FixedHeader, packet: &[u8]) -> Result<(), Halt> {
+    /// Reads a PUBREL of a side.
+    fn read_pubrel(&mut self, from: Side, header: &FixedHeader, packet: &[u8]) -> Result<(), Halt> {
         match packet_id(header, packet)? {
-            Some(id) if self.sides.of_mut(from).refused.remove(id) => {
-                let answer = Box::new(Answer::Pubcomp { id });
-                Err(Halt::withhold(header.packet_len(), Some(answer)))
-            }
-            _ => Ok(()),
+            Some(id) => self.pubrel(from, id, header.packet_len()),
+            None => Ok(()),
         }
     }
 }

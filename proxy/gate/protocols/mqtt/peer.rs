@@ -1,11 +1,11 @@
 //! The state of one side's packets.
 //!
-//! Properties that are too long to be buffered are read as they arrive, because one of them may set a topic alias
-//! that later messages use.
+//! Fields that are too long to be buffered are read as they arrive. They have to end where their packet does, and a
+//! property may set a topic alias that later messages use.
 
 use std::num::NonZeroU16;
 
-use parsers::mqtt::{PacketType, Publish, fixed_header, publish_properties};
+use parsers::mqtt::{ControlFields, Fault, PacketType, Publish, fixed_header, next_properties};
 
 use super::Halt;
 use super::aliases::{Aliases, ReceiverAlias};
@@ -25,8 +25,8 @@ pub(super) struct Peer {
     pub(super) walk: walk::Stream<Box<Answer>>,
     /// Its refused QoS 2 PUBLISHes. sizegate answers the PUBREL of each.
     pub(super) refused: PacketIds,
-    /// Properties that are read as they arrive.
-    pub(super) long_properties: Option<Box<LongProperties>>,
+    /// The rest of its current packet, if that is read as it arrives.
+    pub(super) rest: Option<Box<PacketRest>>,
     /// Whether its stream has ended in front of a refused PUBLISH.
     pub(super) ends_with_refusal: bool,
 }
@@ -58,28 +58,52 @@ impl Fate {
     }
 }
 
+/// The fields of a packet whose head has been forwarded or dropped.
+#[derive(Debug)]
+pub(super) enum PacketRest {
+    Publish(LongProperties),
+    Control(ControlFields),
+}
+
+impl PacketRest {
+    pub(super) fn is_forwarded(&self) -> bool {
+        match self {
+            Self::Publish(properties) => properties.fate.is_forwarded(),
+            Self::Control(_) => true,
+        }
+    }
+
+    /// The bytes that are still to be read.
+    pub(super) fn left(&self) -> usize {
+        match self {
+            Self::Publish(properties) => properties.left,
+            Self::Control(fields) => fields.left(),
+        }
+    }
+}
+
 /// The rest of a PUBLISH after its verdict, starting with its properties.
 #[derive(Debug)]
 pub(super) struct LongProperties {
-    pub(super) fate: Fate,
+    fate: Fate,
     topic: Box<[u8]>,
     /// The last topic alias so far.
     alias: Option<u16>,
     /// Bytes of the properties that have not been read; at least 1.
-    pub(super) left: usize,
+    left: usize,
     /// Bytes of the payload after them.
-    pub(super) payload_len: usize,
+    payload_len: usize,
 }
 
 impl LongProperties {
-    pub(super) fn new(publish: &Publish<'_>, fate: Fate) -> Box<Self> {
-        Box::new(Self {
+    pub(super) fn new(publish: &Publish<'_>, fate: Fate) -> Self {
+        Self {
             fate,
             topic: publish.topic.into(),
             alias: None,
             left: publish.properties_len,
             payload_len: publish.payload_len,
-        })
+        }
     }
 }
 
@@ -124,36 +148,42 @@ impl Peer {
             .set(alias, topic, receiver);
     }
 
-    /// Reads the next of the [`LongProperties`].
+    /// Reads the next fields of the [`PacketRest`].
     #[cold]
-    pub(super) fn read_properties(
+    pub(super) fn read_rest(
         &mut self,
         direction: Direction,
         input: &[u8],
         meter: &mut Meter,
     ) -> Result<usize, Halt> {
-        let rest = self.long_properties.as_mut();
-        let rest = rest.expect("properties that are read as they go by");
-        let there = input.get(..rest.left).unwrap_or(input);
-        let read = publish_properties(there);
+        let rest = match self.rest.as_deref_mut().expect("a packet is being read") {
+            PacketRest::Publish(rest) => rest,
+            PacketRest::Control(fields) => {
+                let len = arrived(fields.check_next(input)?)?;
+                self.rest.take_if(|rest| rest.left() == 0);
+                return Ok(len);
+            }
+        };
+
+        let read = arrived(next_properties(input, rest.left))?;
         let len = match read.len {
+            0 if direction == Direction::ToBroker && rest.fate.is_forwarded() => {
+                return Err(Fault::UnreadableProperty.into());
+            }
             // After an unknown property, the next one cannot be found.
-            0 if there.len() == rest.left || there.len() >= LONGEST => rest.left,
-            0 => return Err(Halt::NeedMore(input.len() + 1)),
+            0 => rest.left,
             len => len,
         };
 
         rest.alias = read.alias.or(rest.alias);
-        debug_assert!(
-            (1..=rest.left).contains(&len),
-            "the properties are not overrun"
-        );
         rest.left -= len;
         if rest.left > 0 {
             return rest.fate.of_part(len);
         }
 
-        let rest = self.long_properties.take().expect("they were just read");
+        let Some(PacketRest::Publish(rest)) = self.rest.take().map(|rest| *rest) else {
+            unreachable!("its properties were just read");
+        };
         if let Some(alias) = rest.alias.and_then(NonZeroU16::new) {
             self.set_alias(alias, &rest.topic, &rest.fate);
         }
@@ -162,11 +192,15 @@ impl Peer {
 
     /// See [`FrameHandler::rest_of_frame`](walk::FrameHandler::rest_of_frame).
     pub(super) fn rest_of_packet(&self) -> Option<Leftover> {
-        let rest = self.long_properties.as_ref()?;
-        let len = (rest.left + rest.payload_len) as u64;
-        Some(match rest.fate {
-            Fate::Forwarded { .. } => Leftover::lost(len),
-            Fate::Refused { .. } => Leftover::harmless(len),
+        Some(match self.rest.as_deref()? {
+            PacketRest::Control(fields) => Leftover::harmless(fields.left() as u64),
+            PacketRest::Publish(rest) => {
+                let len = (rest.left + rest.payload_len) as u64;
+                match rest.fate {
+                    Fate::Forwarded { .. } => Leftover::lost(len),
+                    Fate::Refused { .. } => Leftover::harmless(len),
+                }
+            }
         })
     }
 
@@ -181,6 +215,3 @@ impl Peer {
         })
     }
 }
-
-/// The longest property: a User Property of two strings behind a padded identifier.
-const LONGEST: usize = 4 + 2 * (2 + 65_535);

@@ -1,6 +1,6 @@
 //! A PUBLISH of either side is judged by its topic and length, then forwarded, or dropped and answered.
 //!
-//! The topic alias is read only in these cases:
+//! The properties, with the topic alias, are read only in these cases:
 //!
 //! - There is a limit, now or after a reload, because the topic counts towards the size.
 //! - The log follows the client.
@@ -12,13 +12,14 @@ use parsers::mqtt::{Publish, QoS, publish_head};
 
 use super::connection::Connection;
 use super::measure::{AliasUse, Measured, PublishHead, counts_topics};
-use super::peer::{Fate, LongProperties};
+use super::peer::{Fate, LongProperties, PacketRest};
 use super::refuse::Answer;
 use super::{Halt, LONGEST_PACKET};
 use crate::contract::{Ceiling, Hints, Recorder, Side, VerdictKind};
 use crate::guard::Excess;
 use crate::policy::{Action, OnOversize, Verdict};
 use crate::quirks::paho_java_5::LongDelivery;
+use crate::settings::releases::Refused;
 use crate::walk::LastFrame;
 
 impl Connection {
@@ -109,6 +110,16 @@ impl Connection {
             }
         };
 
+        // The connection may break before the last byte of the message.
+        if let (Side::Client, QoS::ExactlyOnce(id), Fate::Refused { .. }) =
+            (head.from, head.publish.qos, &fate)
+        {
+            match head.publish.dup {
+                true => self.record_refused(id, Refused::Repeat),
+                false => self.record_refused(id, Refused::FirstAttempt),
+            }
+        }
+
         self.carry_out(head, alias, fate, recorder)
     }
 
@@ -171,7 +182,8 @@ impl Connection {
         if let AliasUse::MaySet = alias {
             // Further calls read the properties, and the last of them ends the PUBLISH.
             let before_properties = fate.of_part(publish.head_len(header) - publish.properties_len);
-            peer.long_properties = Some(LongProperties::new(publish, fate));
+            let properties = LongProperties::new(publish, fate);
+            peer.rest = Some(Box::new(PacketRest::Publish(properties)));
             return before_properties;
         }
 
@@ -255,6 +267,9 @@ impl Connection {
             // Acknowledgements must keep their order, so sizegate's own have to know which others are still due.
             if from == Side::Client {
                 self.answers.forwarded();
+                if let QoS::ExactlyOnce(_) = publish.qos {
+                    self.forwarded_qos_2.add(id);
+                }
             } else if let Some(broker_acks) = self.broker_acks() {
                 broker_acks.sent(publish.qos);
             }

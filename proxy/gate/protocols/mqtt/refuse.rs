@@ -22,7 +22,7 @@ pub(super) enum Answer {
     /// PUBREC for a refused PUBLISH.
     ///
     /// In a resumed session, the broker may have received a repeated PUBLISH (DUP) before, and needs a PUBREL. After
-    /// a PUBREC with an error, that is left to `releases`. After a success, the client's own PUBREL is forwarded.
+    /// a PUBREC with an error, that is left to `releases`. After a success, `qos_2` decides on the client's own PUBREL.
     Pubrec {
         id: u16,
         dup: bool,

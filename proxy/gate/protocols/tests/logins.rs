@@ -200,8 +200,9 @@ fn another_frame_in_place_of_the_login_passes_only_without_local_users() {
         ("amqp10", unknown_sasl, Unreadable),
     ] {
         refuses(greeted(LOCAL, protocol), &input, why);
-        greeted(Terms::DEFAULT, protocol).forwards(Client, input);
+        greeted(Terms::DEFAULT.limits([0, 0]), protocol).forwards(Client, input);
     }
+    greeted(Terms::DEFAULT, "amqp091").forwards(Client, wire::amqp091::open("prod"));
 }
 
 #[test]

@@ -84,8 +84,9 @@ fn only_the_broker_can_block_and_unblock() {
         (b"\0\x0A\0\x3C\x05disk", Notice::Blocked("".into())),
         (b"\0\x0A\0\x3D", Notice::Unblocked),
     ] {
-        gate.forwards(Client, method(payload));
-        assert_eq!(gate.take_notice(), None);
+        let mut other = accepted(Terms::DEFAULT, "amqp091", "alice");
+        other.feed(Client, &method(payload));
+        assert_eq!(other.take_notice(), None);
         gate.forwards(Broker, method(payload));
         assert_eq!(gate.take_notice(), Some(notice));
     }

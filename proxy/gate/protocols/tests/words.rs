@@ -117,20 +117,26 @@ pub(super) fn malformed(protocol: &str) -> &'static [u8] {
 /// A frame of more than 2,000 bytes that is not a message.
 pub(super) fn long_control(protocol: &str) -> Vec<u8> {
     match protocol {
-        "mqtt" => packet(0x82, &[1; 2_000]),
+        "mqtt" => mqtt::subscribe(mqtt::Version::V311, &"t".repeat(2_000)),
         "amqp091" => method(&[1; 2_000]),
-        // An end with padding.
-        _ => frame(&[&b"\0\x53\x17\x45"[..], &[0; 2_000]].concat()),
+        // An end with a long field.
+        _ => frame(
+            &[
+                &b"\0\x53\x17\xD0\0\0\x07\xD9\0\0\0\x01\xB0\0\0\x07\xD0"[..],
+                &[0; 2_000],
+            ]
+            .concat(),
+        ),
     }
 }
 
-/// Frames of more than 2,000 bytes that no gate reads: SUBSCRIBE, queue.declare and connection.update-secret.
+/// Frames of more than 2,000 bytes that no gate waits for: SUBSCRIBE, queue.declare and connection.update-secret.
 pub(super) fn streamed_controls() -> [(&'static str, Vec<u8>); 3] {
-    let long = |id: &[u8]| [id, &[1; 2_000]].concat();
+    let secret = amqp091::long(&[1; 2_000]);
     [
         ("mqtt", long_control("mqtt")),
-        ("amqp091", on_channel(&long(b"\0\x32\0\x0A"))),
-        ("amqp091", method(&long(b"\0\x0A\0\x46"))),
+        ("amqp091", amqp091::padded_declare(1, 2_020)),
+        ("amqp091", amqp091::method(0, (10, 70), &[&secret, b"\0"])),
     ]
 }
 

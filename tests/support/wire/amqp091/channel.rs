@@ -117,3 +117,8 @@ pub fn declare(queue: &str, durable: bool) -> Vec<u8> {
     let bits = if durable { 0x02 } else { 0x04 };
     method(1, (50, 10), &[&[0, 0], &short(queue), &[bits], &long(b"")])
 }
+
+/// A queue.declare whose table of arguments makes the frame `len` bytes long. That is at least 20.
+pub fn padded_declare(channel: u16, len: usize) -> Vec<u8> {
+    method(channel, (50, 10), &[&[0; 4], &long(&vec![0; len - 20])])
+}

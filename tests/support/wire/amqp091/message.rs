@@ -164,3 +164,8 @@ pub fn mark(size: usize) -> Vec<u8> {
     ]
     .concat()
 }
+
+/// The property flags and a headers table, with `len` bytes in all. That is at least 6.
+pub fn padded_properties(len: usize) -> Vec<u8> {
+    [&b"\x20\0"[..], &long(&vec![0; len - 6])].concat()
+}

@@ -22,6 +22,9 @@ pub(crate) struct Consumers {
     /// Those that were cancelled with no-wait, because deliveries for them may still arrive. At most
     /// [`MAX_CANCELLED`] with no-ack, and as many without.
     cancelled: VecDeque<Box<[u8]>>,
+    /// Those that the broker has cancelled. RabbitMQ 4.3 does that at a timeout, and resumes the consumer after a late
+    /// acknowledgement. None of them is in `known`.
+    suspended: BTreeMap<Box<[u8]>, Consumer>,
     /// Each basic.consume without an answer, in order.
     consumes: VecDeque<Consumer>,
     /// Each basic.get without an answer, in order.
@@ -41,7 +44,7 @@ pub(crate) struct Consumers {
     prefetch_count: u16,
     /// The prefetch that all consumers share.
     shared_prefetch: Prefetch,
-    /// The memory of `known`, `cancelled` and `consumes` in bytes.
+    /// The memory of `known`, `cancelled`, `suspended` and `consumes` in bytes.
     weight: usize,
 }
 
@@ -293,6 +296,7 @@ impl Consumers {
 
     /// Records a basic.cancel with no-wait.
     pub(crate) fn cancel(&mut self, tag: ConsumerTag<'_>) {
+        self.resume(tag);
         let no_ack = |tag: &[u8]| self.known.get(tag).map(|it| it.no_ack);
         if no_ack(tag).is_none() || self.cancelled.iter().any(|it| **it == *tag) {
             return;
@@ -307,6 +311,7 @@ impl Consumers {
 
     /// Records a basic.cancel that the broker answers.
     pub(crate) fn await_cancel_ok(&mut self, tag: ConsumerTag<'_>) {
+        self.resume(tag);
         if let Some(consumer) = self.known.get_mut(tag) {
             consumer.is_cancelling = true;
         }
@@ -320,8 +325,19 @@ impl Consumers {
         }
     }
 
+    /// Records a basic.cancel of the broker, after which a consumer with acknowledgements may still be resumed.
+    pub(crate) fn suspend(&mut self, tag: ConsumerTag<'_>) {
+        let is_cancelled = self.cancelled.iter().any(|it| **it == *tag);
+        if is_cancelled || self.known.get(tag).is_some_and(|it| it.no_ack) {
+            self.end(tag);
+        } else {
+            self.suspended.extend(self.known.remove_entry(tag));
+        }
+    }
+
     /// Records that the broker delivers nothing more to a consumer.
     pub(crate) fn end(&mut self, tag: ConsumerTag<'_>) {
+        self.resume(tag);
         if let Some(consumer) = self.known.remove(tag) {
             self.weight -= consumer.weight(tag);
             if let Some(at) = self.cancelled.iter().position(|it| **it == *tag) {
@@ -335,7 +351,7 @@ impl Consumers {
         );
         debug_assert_eq!(
             self.weight == 0,
-            self.known.is_empty() && self.consumes.is_empty()
+            self.known.is_empty() && self.suspended.is_empty() && self.consumes.is_empty()
         );
     }
 
@@ -343,7 +359,8 @@ impl Consumers {
     pub(crate) fn write_queue(&self, method: &ContentMethod<'_>, name: &mut Vec<u8>) {
         match (method, self.gets.front()) {
             (ContentMethod::Deliver(deliver), _) => {
-                let consumer = self.known.get(deliver.consumer_tag);
+                let tag = deliver.consumer_tag;
+                let consumer = self.known.get(tag).or_else(|| self.suspended.get(tag));
                 name.extend(consumer.map_or(&[][..], |it| &it.queue));
             }
             (ContentMethod::GetOk(_), Some(get)) => {
@@ -355,13 +372,14 @@ impl Consumers {
 
     /// Records a forwarded delivery, and returns whether the broker expects an answer.
     pub(crate) fn serve(&mut self, tag: ConsumerTag<'_>) -> bool {
-        let no_ack = self.known.get_mut(tag).is_some_and(|consumer| {
-            if consumer.stage == ConsumerStage::Unserved {
-                consumer.stage = ConsumerStage::Served;
-            }
-            consumer.no_ack
-        });
-        !self.any_may_be_no_ack && !no_ack
+        let Some(consumer) = self.known.get_mut(tag) else {
+            self.resume(tag);
+            return !self.any_may_be_no_ack;
+        };
+        if consumer.stage == ConsumerStage::Unserved {
+            consumer.stage = ConsumerStage::Served;
+        }
+        !self.any_may_be_no_ack && !consumer.no_ack
     }
 
     /// Whether the sender of a message expects an answer.
@@ -430,6 +448,12 @@ impl Consumers {
         let known = self.known.iter();
         let running = known.filter(|(tag, _)| !self.cancelled.contains(tag));
         running.map(|(_, consumer)| consumer).chain(&self.consumes)
+    }
+
+    /// Lets a suspended consumer run again.
+    #[cold]
+    fn resume(&mut self, tag: ConsumerTag<'_>) {
+        self.known.extend(self.suspended.remove_entry(tag));
     }
 
     fn begin(&mut self, tag: ConsumerTag<'_>, consumer: Consumer) {

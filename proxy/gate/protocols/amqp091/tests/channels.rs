@@ -47,7 +47,7 @@ fn all_frames_of_the_client_on_a_refused_channel_are_dropped() {
         published(5),
         published(500),
         ack_on(1, 1, true),
-        method(1, (50, 10), &[b"queue.declare"]),
+        padded_declare(1, 20),
         frame(3, 1, &[0; 4_000]),
     ];
     for mut gate in [refused(), closed_on_both_sides()] {

@@ -7,6 +7,7 @@ mod channels;
 mod closing;
 mod confirms;
 mod copies;
+mod lengths;
 mod libraries;
 mod malformed;
 mod receiving;

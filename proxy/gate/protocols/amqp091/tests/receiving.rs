@@ -249,3 +249,41 @@ fn a_limit_for_a_queue_applies_to_its_consumers_whatever_the_exchange() {
     gate.forwards(Broker, cancel_ok(1, "amq.1"));
     gate.forwards(Broker, delivered(101, "amq.1", 4));
 }
+
+#[test]
+fn a_consumer_that_the_broker_cancels_and_resumes_keeps_the_limit_of_its_queue() {
+    let mut gate = opened(Terms {
+        receive_rules: &["address:/q=100"],
+        ..TERMS.limits([0, 0])
+    });
+    gate.forwards(Client, consume(1, "slow", false, true));
+    for tag in [1, 4] {
+        gate.forwards(Broker, cancel(1, "slow", true));
+        assert!(gate.gate.consumed_queues().running.is_empty());
+        assert_action(&mut gate, "slow", tag, Action::Reject);
+        gate.forwards(Broker, delivered(100, "slow", tag + 1));
+        assert!(!gate.gate.consumed_queues().running.is_empty());
+        assert_action(&mut gate, "slow", tag + 2, Action::Reject);
+    }
+
+    // The client's own cancel is final.
+    gate.forwards(Broker, cancel(1, "slow", true));
+    gate.forwards(Client, cancel(1, "slow", false));
+    gate.forwards(Broker, cancel_ok(1, "slow"));
+    gate.forwards(Broker, delivered(101, "slow", 7));
+}
+
+#[test]
+fn consumers_that_the_broker_has_cancelled_leave_room_for_new_ones() {
+    let mut gate = opened(Terms {
+        receive_rules: &["address:/q=100"],
+        ..TERMS.limits([0, 0])
+    });
+    for number in 0..15_000 {
+        let tag = format!("{number:0200}");
+        gate.forwards(Client, consume(1, &tag, false, true));
+        gate.forwards(Broker, cancel(1, &tag, true));
+    }
+    gate.forwards(Client, consume(1, "last", false, true));
+    assert_action(&mut gate, "last", 1, Action::Reject);
+}

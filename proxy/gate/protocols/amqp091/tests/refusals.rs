@@ -25,7 +25,7 @@ fn properties_count_towards_the_size_of_a_message() {
         let message = Message::on(1, body);
         // The two bytes of property flags do not count.
         let content = [
-            message.header_with(&vec![0; 2 + properties]),
+            message.header_with(&padded_properties(2 + properties)),
             message.body_in(100),
         ];
         for (from, method) in [
@@ -72,7 +72,11 @@ fn a_content_header_may_be_as_large_as_a_message_unless_its_addresses_matter() {
         let message = Message::on(1, 0);
         gate.feed(
             Client,
-            &[message.publish(), message.header_with(&[0; 2_000])].concat(),
+            &[
+                message.publish(),
+                message.header_with(&padded_properties(2_000)),
+            ]
+            .concat(),
         );
         assert_eq!(gate.gate.ending().is_none(), passes);
         assert_eq!(gate.sent_to(Broker).len() > 2_000, passes);

@@ -7,17 +7,23 @@ use crate::protocols::tests::support::remedies;
 #[test]
 fn a_frame_of_the_client_over_the_control_size_closes_the_connection() {
     let message = Message::on(1, 10);
-    // A content header has 20 bytes of its own, and a method has 12.
-    let header = |len| [message.publish(), message.header_with(&vec![0; len - 20])].concat();
+    // A content header has 20 bytes of its own.
+    let header = |len| {
+        [
+            message.publish(),
+            message.header_with(&padded_properties(len - 20)),
+        ]
+        .concat()
+    };
     let held = |len| {
         [
             message.publish(),
             heartbeat(),
-            message.header_with(&vec![0; len - 20]),
+            message.header_with(&padded_properties(len - 20)),
         ]
         .concat()
     };
-    let method = |len| method(1, (50, 10), &[&vec![b'a'; len - 12]]);
+    let method = |len| padded_declare(1, len);
     let forms: [&dyn Fn(usize) -> Vec<u8>; 3] = [&header, &held, &method];
     for form in forms {
         let terms = Terms::DEFAULT.limits([2_000, 0]);
@@ -69,7 +75,11 @@ fn the_broker_refuses_frames_of_the_client_over_the_negotiated_maximum() {
     let terms = Terms::DEFAULT.limits([14_000, 0]);
     let mut gate = opened(terms);
     let message = Message::on(1, 9_000);
-    let content = [message.header_with(&[0; 5_000]), message.body_in(9_000)].concat();
+    let content = [
+        message.header_with(&padded_properties(5_000)),
+        message.body_in(9_000),
+    ]
+    .concat();
     gate.forwards(Client, [message.publish(), content].concat());
 }
 
@@ -79,7 +89,7 @@ fn a_dry_run_forwards_long_frames_and_reports_each_once() {
     let message = Message::on(1, 10);
     let frames = [
         message.publish(),
-        message.header_with(&[0; 2_000]),
+        message.header_with(&padded_properties(2_000)),
         message.body_in(10),
         method(1, (50, 10), &[&[b'a'; 2_000]]),
     ];
@@ -126,7 +136,7 @@ fn the_log_advises_amqp_size_body_only_if_that_would_help() {
                 Client,
                 &[
                     message.publish(),
-                    message.header_with(&[0; 10]),
+                    message.header_with(&padded_properties(10)),
                     message.body_in(100),
                 ]
                 .concat(),

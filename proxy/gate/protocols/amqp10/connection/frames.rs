@@ -10,7 +10,7 @@ use super::super::incoming::IncomingTransfer;
 use super::super::session::Session;
 use super::super::transactions::FailedTransactions;
 use super::super::{Halt, unexpected};
-use super::{Connection, Layer, broker_limit};
+use super::{Awaited, Connection, Layer, broker_limit};
 use crate::contract::{Meter, Notice, Recorder, Side};
 use crate::policy::OnOversize;
 use crate::walk::{FrameHandler, arrived};
@@ -27,10 +27,6 @@ impl Connection {
         // Pre-settled deliveries, and all deliveries with `--on-oversize close`, have to be remembered.
         let is_remembered = self.shared.unsettles || self.guard.on_oversize() == OnOversize::Close;
         if is_open != [Layer::Opened; 2] || is_remembered || self.guard.job_supply.is_withheld() {
-            return 0;
-        }
-
-        if self.is_doubtful(first.channel) {
             return 0;
         }
 
@@ -127,16 +123,26 @@ impl Connection {
         if opened != (body.descriptor != Descriptor::Open) && body.descriptor != Descriptor::Close {
             return Err(unexpected(header));
         }
+        if from == Side::Client && body.descriptor != Descriptor::Unknown {
+            // A frame over the ceiling gets the error that names the flag.
+            if body.descriptor != Descriptor::Transfer {
+                self.guard.check_control(from, len, ceiling)?;
+            }
+            body.check_sizes()?;
+        }
         if body.descriptor == Descriptor::Transfer {
             return self.transfer(from, header, &body.transfer()?, input, recorder);
+        }
+        if (from, body.descriptor) == (Side::Client, Descriptor::Begin)
+            && self.is_begin_early(header.channel)
+        {
+            self.sides.client.waits_on = Some(Awaited::End);
+            return Err(Halt::Wait);
         }
 
         self.guard.control(from, len, ceiling, recorder)?;
         if from == Side::Broker {
             self.note_other_addresses(&body);
-            if self.is_doubtful(header.channel) {
-                self.check_answer(&body, input, recorder);
-            }
             if matches!(body.descriptor, Descriptor::Detach | Descriptor::End) {
                 self.shared.lost_after_detach = 0;
             }
@@ -254,9 +260,6 @@ impl Connection {
         recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         self.record_delivery_kind(from, transfer);
-        if self.is_doubtful(header.channel) {
-            self.check_answer_by_use(header.channel, recorder);
-        }
         let incoming = &IncomingTransfer {
             from,
             header,
@@ -279,7 +282,7 @@ impl Connection {
             return Err(Halt::Wait);
         }
         if self.sessions[at].exceeds_window(incoming) && !self.waits_for_window(from.other()) {
-            self.sides.of_mut(from).waits_on = Some(at);
+            self.sides.of_mut(from).waits_on = Some(Awaited::Window(at));
             return Err(Halt::Wait);
         }
 

@@ -12,7 +12,7 @@ use super::{Connection, Layer};
 use crate::contract::{Ending, LoginRefusal, Reason, Recorder, Side};
 use crate::guard::Login;
 use crate::protocols::OnUnknown;
-use crate::quirks::amqp10_brokers::BrokerKind;
+use crate::quirks::amqp10_brokers::{BrokerKind, may_ignore_early_begin};
 use crate::walk::{FrameHandler, arrived};
 
 /// The choices of a handshake that its later frames depend on.
@@ -24,6 +24,8 @@ pub(super) struct HandshakeChoices {
     is_opaque: bool,
     /// Whether the broker has begun a session, after which its close is no answer to the login.
     pub(super) has_session: bool,
+    /// Whether the broker's open has shown that it answers a begin while the channel's last session is ending.
+    pub(super) answers_early_begin: bool,
 }
 
 impl Connection {
@@ -74,6 +76,10 @@ impl Connection {
         }
 
         let body = arrived(performative(header, input, ceiling)?)?;
+        if from == Side::Client && body.descriptor != Descriptor::Unknown {
+            body.check_sizes()?;
+        }
+
         match (from, body.descriptor) {
             (Side::Client, Descriptor::SaslInit) => self.sasl_init(&body)?,
             (Side::Broker, Descriptor::SaslOutcome) => {
@@ -91,7 +97,8 @@ impl Connection {
             }
             (Side::Client, Descriptor::SaslResponse) => self.guard.check_response()?,
             (Side::Client, Descriptor::Unknown) => {
-                self.guard.refuse_remote(LoginRefusal::Unreadable)?
+                self.guard.refuse_remote(LoginRefusal::Unreadable)?;
+                return Err(unexpected(header));
             }
             (Side::Broker, Descriptor::SaslMechanisms) => self.negotiation.has_mechanisms = true,
             (Side::Broker, Descriptor::SaslChallenge | Descriptor::Unknown) => {}
@@ -188,6 +195,7 @@ impl Connection {
                 .set_library(property("product"), property("version"));
         } else {
             self.guard.set_broker(BrokerKind::of(body));
+            self.negotiation.answers_early_begin = !may_ignore_early_begin(body);
             self.guard.accept();
         }
 

@@ -9,7 +9,6 @@ mod context;
 mod ending;
 mod frames;
 mod handshake;
-mod ignored;
 mod paced;
 mod sessions;
 
@@ -21,7 +20,6 @@ use parsers::amqp10::{Channel, encode};
 use self::abandoned::AbandonedSessions;
 pub(super) use self::context::Context;
 use self::handshake::HandshakeChoices;
-pub(super) use self::ignored::DoubtfulAnswer;
 use super::active_links::ActiveLinks;
 use super::dynamic_nodes::DynamicNodes;
 use super::late::ClosedSenders;
@@ -95,9 +93,17 @@ struct Peer {
     abandoned: Option<Box<AbandonedSessions>>,
     /// The decision on its next frames, and the frames to send to it.
     stream: Stream<FollowUp>,
-    /// The session whose window its next frame waits for.
-    waits_on: Option<SessionKey>,
+    /// The frame of the other side that its next frame waits for.
+    waits_on: Option<Awaited>,
     close: Close,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Awaited {
+    /// A flow that renews the window of this session.
+    Window(SessionKey),
+    /// The end of the channel's last session.
+    End,
 }
 
 /// The close that one side is sent. The close that it sends is [`Layer::Closed`].
@@ -240,15 +246,19 @@ impl Connection {
             && self.sides.broker.stream.to_send.len() <= walk::MAX_TO_SEND
     }
 
-    /// Whether the stream of a side waits until the receiver of its next frame renews the window.
+    /// Whether the stream of a side waits until the receiver of its next frame renews the window, or ends a session.
     ///
-    /// If both streams wait, the flow that renews each window may be behind the frame of the other
+    /// If both streams wait, the frame that each awaits may be behind the frame of the other
     /// stream. Then one of the frames is sent although the window is full.
     fn waits_for_window(&self, from: Side) -> bool {
         let peer = self.sides.of(from);
         let at = match peer.stream.next_action() {
             Some(FollowUp::SecondHalf(at, _)) => Some(*at),
-            _ => peer.waits_on,
+            _ => match peer.waits_on {
+                Some(Awaited::Window(at)) => Some(at),
+                Some(Awaited::End) => return true,
+                None => None,
+            },
         };
         at.and_then(|at| self.sessions.find(at))
             .is_some_and(|session| session.is_window_closed(from))

@@ -9,8 +9,10 @@
 //! Artemis       begin, begin, end    if it reads all at once; the first begin names no channel of the client
 //! RabbitMQ 4    begin, end           it ignores a begin while the channel's last session is still ending
 //! ```
+//!
+//! Nothing on the wire shows whether RabbitMQ 4 has ignored a begin. So that begin waits for the broker's end.
 
-use parsers::amqp10::{Begin, Channel, Performative};
+use parsers::amqp10::{Channel, Performative};
 
 use super::super::session::Session;
 use super::super::store::{MAX_SESSIONS, SessionKey};
@@ -45,15 +47,23 @@ impl Connection {
 
         let at = match begin.remote_channel {
             Some(theirs) => self.take_unanswered(from.other(), theirs),
-            None => {
-                let at = self.add_session(recorder)?;
-                self.sessions[at].may_be_ignored = self.may_ignore_begin(channel);
-                Some(at)
-            }
+            None => Some(self.add_session(recorder)?),
         };
         let at = at.ok_or_else(|| unexpected(&body.header))?;
-        self.join(from, channel, at, &begin);
+        self.sides.of_mut(from).channels.insert(channel, at);
+        self.with_session(at, |session, cx| session.begin(from, channel, &begin, cx));
         Ok(())
+    }
+
+    /// Whether the broker may ignore the client's begin on this channel now. RabbitMQ's channels have the client's numbers.
+    pub(super) fn is_begin_early(&self, channel: Channel) -> bool {
+        if self.negotiation.answers_early_begin || self.sides.client.is_closed() {
+            return false;
+        }
+        let last = self.session_of(Side::Broker, channel);
+        let abandoned = self.sides.client.abandoned.as_ref();
+        last.is_some_and(|at| self.sessions[at].is_ended(Side::Client))
+            || abandoned.is_some_and(|it| it.has(channel))
     }
 
     /// Records the end of a side, and frees the session if both sides have ended it.
@@ -86,7 +96,7 @@ impl Connection {
     }
 
     /// The oldest session that a side has begun on a channel, and the other side has not. The caller answers it.
-    pub(super) fn take_unanswered(&mut self, side: Side, channel: Channel) -> Option<SessionKey> {
+    fn take_unanswered(&mut self, side: Side, channel: Channel) -> Option<SessionKey> {
         let current = self.session_of(side, channel);
         let current = current.filter(|at| !self.sessions[*at].has_begun(side.other()));
         let Some(abandoned) = &mut self.sides.of_mut(side).abandoned else {
@@ -104,11 +114,5 @@ impl Connection {
             key.ok_or(Ceiling::new("sessions", MAX_SESSIONS))
         });
         added.map_err(|ceiling| self.too_many(ceiling))
-    }
-
-    /// Gives a session the channel and the begin of a side.
-    pub(super) fn join(&mut self, side: Side, channel: Channel, at: SessionKey, begin: &Begin) {
-        self.sides.of_mut(side).channels.insert(channel, at);
-        self.with_session(at, |session, cx| session.begin(side, channel, begin, cx));
     }
 }

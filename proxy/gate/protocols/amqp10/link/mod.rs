@@ -1,6 +1,7 @@
 //! One link: its sender, its limit, and its credit.
 
 mod limit;
+mod node;
 mod traffic;
 
 use std::sync::Arc;
@@ -10,6 +11,7 @@ use parsers::amqp10::{
 };
 
 use self::limit::{LinkLimit, link_limit, named_address, named_limit};
+pub(super) use self::node::Node;
 use super::credit::LinkCredit;
 use super::delivery::Delivery;
 use super::refuse::Cause;
@@ -32,7 +34,7 @@ pub(super) struct Link {
     attached: PerSide<bool>,
     /// The side that has attached it first.
     initiator: Side,
-    /// The number of that attach among the session's unanswered ones; 0 if it was never one of them.
+    /// The number of that attach among the session's unanswered ones; 0 if it is none of them.
     number: u64,
     /// The bytes of its name and its address in that attach.
     text_len: u32,
@@ -183,6 +185,20 @@ impl Link {
     /// Whether only one side has attached it.
     pub(super) fn awaits_attach(&self) -> bool {
         !(self.attached.client && self.attached.broker)
+    }
+
+    /// Whether the client has sent a message on it, although the broker may not have read its attach.
+    pub(super) fn has_sent_unanswered(&self) -> bool {
+        self.sender == Side::Client && self.number != 0 && self.credit.has_begun()
+    }
+
+    /// See [`name_hash`].
+    pub(super) fn name_hash(&self) -> u64 {
+        name_hash(self.sender, &self.name)
+    }
+
+    pub(super) fn node(&self) -> Node {
+        Node::with(&self.limit, self.address.as_ref())
     }
 
     /// The [`attach_hash`] of the answer to its first attach.
@@ -418,6 +434,11 @@ impl Link {
 /// A hash of the side, and of all that [`Link::is_answered_by`] compares.
 pub(super) fn attach_hash(side: Side, attach: &Attach<'_>) -> u64 {
     hash_of((side, sender(side, attach.role), attach.name))
+}
+
+/// A hash of what identifies a link in a session.
+pub(super) fn name_hash(sender: Side, name: &str) -> u64 {
+    hash_of((sender, name))
 }
 
 /// The broker's end of a link with this sender.

@@ -7,9 +7,11 @@ use super::super::connection::Context;
 use super::super::delivery::Delivery;
 use super::super::incoming::IncomingTransfer;
 use super::super::refuse::Cause;
+use super::super::session::Rivals;
 use super::{Link, LinkLimit, LinkState};
 use crate::contract::{Meter, Recorder, Side, VerdictKind};
 use crate::guard::Guard;
+use crate::policy::Limit;
 
 impl Link {
     /// The fast path: counts the messages at the front of `input` that are on this link, in one complete frame
@@ -71,15 +73,31 @@ impl Link {
         incoming: &IncomingTransfer<'_>,
         guard: &Guard,
         frames: i64,
+        rivals: Option<&Rivals>,
     ) -> Result<Delivery, Halt> {
         let ceiling = guard
             .max_control_size()
             .saturating_sub(incoming.transfer.payload_at);
         let mode = incoming.transfer.rcv_settle_mode;
         let second = mode.map_or(self.second, |mode| mode == ReceiverSettleMode::Second);
-        let (limit, announced) =
+        let (mut limit, mut announced) =
             self.limit
                 .of_message(incoming, guard, &mut self.address, ceiling, frames)?;
+
+        if let (Some(rivals), Some(limits)) = (rivals, guard.limits()) {
+            let ceiling_of =
+                |limit: &Option<Limit>| limit.as_ref().map_or(u64::MAX, Limit::ceiling);
+            for rival in rivals
+                .nodes()
+                .filter_map(|it| it.limit(self.sender, limits))
+            {
+                let theirs = rival.of_message(incoming, guard, &mut None, ceiling, frames)?;
+                if ceiling_of(&theirs.0) < ceiling_of(&limit) {
+                    (limit, announced) = theirs;
+                }
+            }
+        }
+
         Ok(Delivery::new(
             id,
             incoming.transfer,

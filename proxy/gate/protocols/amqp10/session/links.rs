@@ -1,6 +1,6 @@
 //! Attach and detach. Limits are advertised in attach.
 
-use parsers::amqp10::{Attach, Handle, Performative, Role, Terminus, encode};
+use parsers::amqp10::{Attach, Fault, Handle, Malformed, Performative, Role, Terminus, encode};
 
 use super::super::connection::Context;
 use super::super::link::{Link, attach_hash};
@@ -29,14 +29,28 @@ impl Session {
             return Err(unexpected(&body.header));
         }
 
+        if from == Side::Client && self.would_capture(&attach, cx) {
+            return Err(Halt::Malformed(Malformed {
+                at: body.header.body_at(),
+                what: Fault::ReusedLinkName,
+            }));
+        }
+
         let key = self.link_for(from, &attach, cx, recorder)?;
         self.retired.of_mut(from).remove(&handle);
         self.handles.of_mut(from).insert(handle, key);
         let link = &mut self.links[key];
-        match from == Side::Broker && self.unanswered.contains(link.request()) {
+        let is_inherited = from == Side::Broker && self.unanswered.contains(link.request());
+        match is_inherited {
             true => link.inherit(&attach, cx.guard.limits()),
             false => link.attach(from, &attach, cx.guard.limits()),
         }
+        if !is_inherited {
+            link.set_number(0);
+            self.track_name(key, cx);
+        }
+
+        let link = &mut self.links[key];
         if link.awaits_attach() {
             // rhea attaches a link again when the answer to its closed one arrives, takes the next answer for a request,
             // and answers that without a target. Directly, its late transfer has ended the session by then.
@@ -93,6 +107,31 @@ impl Session {
                 Err(Halt::replace(body.payload_at, head, payload_len))
             }
             None => Ok(len),
+        }
+    }
+
+    /// See [`Namesakes::would_capture`](super::namesakes::Namesakes::would_capture).
+    fn would_capture(&self, attach: &Attach<'_>, cx: &Context<'_>) -> bool {
+        let (Some(namesakes), Some(limits)) = (&self.namesakes, cx.guard.limits()) else {
+            return false;
+        };
+        cx.guard.may_join_links() && namesakes.would_capture(attach, &self.links, limits)
+    }
+
+    /// Records the name of a link after its first attach, or after the answer to that.
+    fn track_name(&mut self, key: LinkKey, cx: &Context<'_>) {
+        let link = &self.links[key];
+        match cx.guard.limits() {
+            _ if !cx.guard.may_join_links() => self.namesakes = None,
+            Some(limits) if link.awaits_attach() => {
+                let namesakes = self.namesakes.get_or_insert_default();
+                namesakes.add(key, &self.links, limits);
+            }
+            _ => {
+                if let Some(namesakes) = &mut self.namesakes {
+                    namesakes.answered(key, link);
+                }
+            }
         }
     }
 
@@ -177,6 +216,10 @@ impl Session {
                 Some(translator) if link.is_closed() => translator.forget_link(key),
                 Some(translator) => translator.suspend_link(key),
                 None => {}
+            }
+            if let (Some(namesakes), Some(limits)) = (&mut self.namesakes, cx.guard.limits()) {
+                let removed = namesakes.remove(key, &link, limits);
+                removed.map_err(|ceiling| cx.too_many(ceiling))?;
             }
         }
 

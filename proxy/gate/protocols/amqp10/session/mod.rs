@@ -2,22 +2,27 @@
 
 mod flow;
 mod links;
+mod namesakes;
 mod oversize;
 mod stopping;
 mod stray;
 mod transfer;
 mod unanswered;
+mod unfinished;
 
 use std::collections::BTreeMap;
 
-use parsers::amqp10::{Attach, Begin, Channel, Handle};
+use parsers::amqp10::{Begin, Channel, Handle};
 
+use self::namesakes::Namesakes;
+pub(super) use self::namesakes::Rivals;
 #[cfg(test)]
 pub(super) use self::unanswered::MAX_GIVEN_UP;
 pub(super) use self::unanswered::Request;
 use self::unanswered::UnansweredLinks;
-use super::connection::{Context, DoubtfulAnswer};
-use super::link::{Link, attach_hash};
+use self::unfinished::UnfinishedDeliveries;
+use super::connection::Context;
+use super::link::Link;
 use super::presettled::{Unsettled, note};
 use super::refuse::{Cause, OwnFrame};
 use super::room::LinkShare;
@@ -37,6 +42,8 @@ pub(super) struct Session {
     deliveries: PerSide<Deliveries>,
     links: Store<Link, MAX_LINKS>,
     unanswered: UnansweredLinks,
+    /// None unless the broker may take links of one name for one link.
+    namesakes: Option<Box<Namesakes>>,
     /// The link of each handle, for each side.
     handles: PerSide<BTreeMap<Handle, LinkKey>>,
     /// Frames that wait for the begin of the side in whose name they are sent.
@@ -56,10 +63,6 @@ pub(super) struct Session {
     has_dropped_late: bool,
     /// The credit in the broker's latest flow for a sender that the client had closed.
     credit_after_close: u32,
-    /// Whether the client began it at a time when the broker may ignore that.
-    pub(super) may_be_ignored: bool,
-    /// The broker's answer, if that has arrived after the client's end and may be meant for a later session.
-    pub(super) doubtful_answer: Option<Box<DoubtfulAnswer>>,
 }
 
 /// What remains of a link that sizegate has detached.
@@ -76,6 +79,8 @@ struct RetiredLink {
 struct Deliveries {
     /// Counts their transfer frames.
     window: Window,
+    /// Always empty for the broker's deliveries.
+    unfinished: UnfinishedDeliveries,
     /// Pre-settled deliveries that the receiver has not settled.
     unsettled: Unsettled,
     /// Translates their ids, once the two sides have different ones. Few sessions need that, so it is boxed.
@@ -103,14 +108,6 @@ impl Session {
         begin: &Begin,
         cx: &mut Context<'_>,
     ) {
-        if side == Side::Broker && self.is_ended(Side::Client) {
-            self.doubtful_answer = Some(Box::new(DoubtfulAnswer::new(*begin)));
-            if self.may_be_ignored {
-                // A later session would take these refusals for its own.
-                self.waiting.broker.clear();
-            }
-        }
-
         *self.channels.of_mut(side) = Some(channel);
         let sends = &mut self.deliveries.of_mut(side).window;
         sends.begin_sending(begin.next_outgoing_id, begin.outgoing_window);
@@ -145,11 +142,6 @@ impl Session {
             note(recorder, &lost, self.links[lost.link].address());
         }
         true
-    }
-
-    /// Whether this attach of the broker may be the answer to one of its own.
-    pub(super) fn awaits(&self, attach: &Attach<'_>) -> bool {
-        self.unanswered.awaits(attach_hash(Side::Broker, attach))
     }
 
     /// Applies new limits to its links.

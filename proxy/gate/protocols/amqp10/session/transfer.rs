@@ -15,6 +15,7 @@ use super::super::transactions::{CoordinatorRequest, FailedTransactions, MAX_FAI
 use super::super::translate::Translator;
 use super::super::{FollowUp, Halt, unexpected};
 use super::Session;
+use super::unfinished::IdOrder;
 use crate::contract::{Meter, Recorder, Side};
 use crate::guard::observe_control;
 use crate::policy::OnOversize;
@@ -31,7 +32,11 @@ impl Session {
         ceiling: usize,
         meter: &mut Meter,
     ) -> usize {
+        let has_rivals = self.has_rivals();
         let deliveries = self.deliveries.of_mut(from);
+        if has_rivals || !deliveries.unfinished.is_empty() {
+            return 0;
+        }
         // Both sides have the same ids and counts, because no frame was dropped or cut in two.
         if !deliveries.window.is_even() || deliveries.translator.is_some() {
             return 0;
@@ -68,6 +73,25 @@ impl Session {
             && link.is_some_and(|link| link.carries_jobs() && link.current().is_none())
     }
 
+    /// Whether any of its links may share its name with a link to another node.
+    #[inline]
+    fn has_rivals(&self) -> bool {
+        self.namesakes.as_ref().is_some_and(|it| it.has_rivals())
+    }
+
+    /// Whether the broker may take a request to the coordinator on this link for a message that has a limit.
+    #[cold]
+    fn may_be_message(&self, key: LinkKey, cx: &Context<'_>) -> bool {
+        let link = &self.links[key];
+        if let Some(delivery) = link.current() {
+            return delivery.limit().is_some() || delivery.action().is_some();
+        }
+        let rivals = self.namesakes.as_ref().and_then(|it| it.rivals_of(link));
+        (rivals.zip(cx.guard.limits())).is_some_and(|(rivals, limits)| {
+            (rivals.nodes()).any(|node| node.lowest(link.sender(), limits) < u64::MAX)
+        })
+    }
+
     /// The link of a transfer, if it carries messages of this sender.
     fn link_of(&self, incoming: &IncomingTransfer<'_>) -> Option<LinkKey> {
         self.key(incoming.from, incoming.transfer.handle)
@@ -102,7 +126,7 @@ impl Session {
 
         // Judging may need more bytes, and the frame is then read again. After this step it is counted, so each later one
         // must end in a decision.
-        let refusal = match self.links[key].is_control() {
+        let refusal = match self.links[key].is_control() && !self.may_be_message(key, cx) {
             true => self.judge_request(key, incoming, cx, recorder)?,
             false => self.judge_message(key, incoming, cx, recorder)?,
         };
@@ -216,10 +240,24 @@ impl Session {
                 what: Fault::MandatoryMissing,
             })?;
 
+            let received_id = deliveries.translator.as_ref().map_or(id, |it| it.next_id());
+            let order = match guard.may_join_links() {
+                true => IdOrder::Ascending,
+                false => IdOrder::Any,
+            };
+            if deliveries.unfinished.may_continue(received_id, order) {
+                return Err(Halt::Malformed(Malformed {
+                    at: incoming.header.body_at(),
+                    what: Fault::ReusedDeliveryId,
+                }));
+            }
+
             let refuses = guard.refuses(incoming.from);
             // A message that cannot be refused does not wait for more frames.
             let frames = if refuses { deliveries.window.left() } else { 0 };
-            let mut delivery = link.read_delivery(id, incoming, guard, frames)?;
+            let namesakes = self.namesakes.as_ref().filter(|it| it.has_rivals());
+            let rivals = namesakes.and_then(|it| it.rivals_of(link));
+            let mut delivery = link.read_delivery(id, incoming, guard, frames, rivals)?;
             if refuses && delivery.may_exceed(incoming) {
                 let address = link.address().unwrap_or_default();
                 delivery.set_answer(RefusalOutcome::of(incoming, address, guard)?);
@@ -281,6 +319,14 @@ impl Session {
             self.jobs.add(self.jobs.number_of(received_id), key);
         }
         deliveries.window.forward();
+        if from == Side::Client {
+            if known_id.is_none() {
+                deliveries.unfinished.begin(received_id);
+            }
+            if incoming.is_last() {
+                deliveries.unfinished.finish();
+            }
+        }
 
         // Without a translator both sides have the same ids, and the frame passes unchanged.
         let Some(translator) = &mut deliveries.translator else {

@@ -62,11 +62,6 @@ impl UnansweredLinks {
         self.links.contains_key(&request)
     }
 
-    /// Whether an attach awaits an answer with this hash.
-    pub(super) fn awaits(&self, answer: u64) -> bool {
-        self.oldest(answer).is_some() || self.given_up.iter().any(|(it, _)| it.answer == answer)
-    }
-
     /// Removes the oldest attach that awaits an answer with this hash.
     pub(super) fn answer(&mut self, answer: u64) -> Option<Answered> {
         let oldest = self.oldest(answer);

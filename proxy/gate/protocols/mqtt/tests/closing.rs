@@ -137,9 +137,15 @@ fn a_will_over_the_limit_is_refused_with_the_connect() {
 #[test]
 fn a_control_packet_over_the_control_size_ends_the_connection() {
     let long = vec![0; 1_100];
+    let subscribe =
+        |len: usize| wire::mqtt::subscribe(wire::mqtt::Version::V5, &"t".repeat(len - 9));
     for (from, input, last) in [
-        (Client, packet(0x82, &long), 0xE0),
-        (Client, packet(0x40, &long), 0xE0),
+        (Client, subscribe(1_100), 0xE0),
+        (
+            Client,
+            with_reason(0x40, &[0, 1, 0], &"r".repeat(1_100)),
+            0xE0,
+        ),
         (Broker, packet(0x90, &long), 0xE0),
         // These come before the CONNACK.
         (Client, connect(V5, &user_property(1_100), 2, &[]), 0x20),
@@ -173,7 +179,7 @@ fn a_control_packet_over_the_control_size_ends_the_connection() {
         }
     }
     // A packet of exactly the maximum passes.
-    connected(Terms::DEFAULT, V5).forwards(Client, packet(0x82, &[0; 997]));
+    connected(Terms::DEFAULT, V5).forwards(Client, subscribe(1_000));
 }
 
 #[test]

@@ -59,17 +59,9 @@ fn the_receiver_judges_packets_that_hide_no_message() {
             "a length with a needless byte",
             vec![0x30, 0x84, 0x00, 0, 1, b't', 0],
         ),
-        (
-            "an unknown property",
-            packet(0x30, &[0, 1, b't', 2, 0x7E, 0]),
-        ),
         ("type 0", vec![0x00, 0]),
-        ("PINGREQ with flags and a body", vec![0xC1, 1, 0]),
+        ("PINGREQ with flags", vec![0xC1, 0]),
         ("PUBREL without its flag", ack(0x60, 1)),
-        ("PUBACK without an identifier", vec![0x40, 0]),
-        ("PUBREL with half an identifier", vec![0x62, 1, 0]),
-        ("CONNACK", connack(V5, 0)),
-        ("SUBSCRIBE", packet(0x82, &[0, 1, 0, 0, 1, b't', 0])),
         ("AUTH", vec![0xF0, 0]),
     ] {
         for level in LEVELS {
@@ -96,9 +88,8 @@ fn the_broker_judges_the_connect() {
         ("a bridge", bridge),
         ("unused flags of MQTT 3.1", unused_flags),
         ("Maximum Packet Size 0", connect(V5, &maximum(0), 2, &[])),
-        ("an unknown property", connect(V5, &[0x7E, 0], 2, &[])),
         ("a reserved flag", connect(V5, &[], 3, &[])),
-        ("bytes after the end", connect(V5, &[], 2, &[0])),
+        ("no password", connect(V31, &[], 0xC2, &text("alice"))),
         ("no user name", connect(V31, &[], 0x82, &[])),
         ("an unknown level", connect(6, &[], 2, &[])),
     ] {

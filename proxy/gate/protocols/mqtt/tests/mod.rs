@@ -5,11 +5,13 @@ mod aliases;
 mod beginnings;
 mod closing;
 mod impatient;
+mod lengths;
 mod malformed;
 mod names;
 mod pings;
 mod receiving;
 mod refusals;
+mod releases;
 mod schedule;
 
 use wire::mqtt::{ack, packet, sized, text};

@@ -270,7 +270,20 @@ pub(super) fn framed(Channel(channel): Channel, body: &[u8]) -> Vec<u8> {
 
 /// A protocol header, and an open with one property.
 pub(super) fn hello_with(key: &str, value: &[u8]) -> Vec<u8> {
-    let (container, properties) = (text("c"), compound(0xC1, &[&text(key), value]));
+    hello_with_all(&[&text(key), value])
+}
+
+pub(super) fn hello_of_rabbitmq(version: &str) -> Vec<u8> {
+    hello_with_all(&[
+        &text("product"),
+        &text("RabbitMQ"),
+        &text("version"),
+        &text(version),
+    ])
+}
+
+fn hello_with_all(properties: &[&[u8]]) -> Vec<u8> {
+    let (container, properties) = (text("c"), compound(0xC1, properties));
     let fields = [&[&container[..]][..], &[NULL; 8], &[&properties]].concat();
     [
         &ProtocolHeader::AMQP.octets()[..],

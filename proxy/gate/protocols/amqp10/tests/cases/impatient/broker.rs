@@ -125,7 +125,10 @@ impl Broker {
                     let mut due = (!session.is_ending).then_some(session.channel);
                     self.output
                         .extend(due.take_if(|_| self.manner != Manner::Artemis).map(end));
-                    self.ended.push((channel, due));
+                    // A session that the broker has ended first is gone by now.
+                    if !session.is_ending {
+                        self.ended.push((channel, due));
+                    }
                 }
             }
             _ => {}

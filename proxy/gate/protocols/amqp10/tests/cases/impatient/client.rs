@@ -26,7 +26,6 @@ pub(super) struct Client {
 struct Session {
     serial: u32,
     is_open: bool,
-    is_answered: bool,
     next_id: u32,
     /// The latest link of each handle.
     links: BTreeMap<Handle, Link>,
@@ -71,7 +70,6 @@ impl Client {
         let session = Session {
             serial,
             is_open: true,
-            is_answered: false,
             next_id: serial * IDS_OF_A_SESSION,
             links: BTreeMap::new(),
         };
@@ -100,8 +98,7 @@ impl Client {
         let has_twin =
             (session.links.values()).any(|it| it.is_open && (it.name, it.role) == (name, role));
         let is_accepted = match self.manner {
-            Manner::RabbitMq3 => true,
-            Manner::RabbitMq4 => session.is_answered,
+            Manner::RabbitMq3 | Manner::RabbitMq4 => true,
             Manner::Artemis | Manner::BrokerJ => !has_twin,
         };
         if is_in_use || !is_accepted {
@@ -174,7 +171,6 @@ impl Client {
         let own = sessions.find(|(_, it)| it.serial == serial);
 
         match (body.descriptor, own) {
-            (Descriptor::Begin, Some((_, session))) => session.is_answered = true,
             (Descriptor::End, own) => {
                 self.broker_sessions.remove(&theirs);
                 self.broker_links

@@ -11,10 +11,6 @@
 //!   the size.
 //! - The client attaches a handle that it has not detached. RabbitMQ allows that, but if it refused the new link, the old
 //!   one would continue under the new one's limit. sizegate closes the connection, as Artemis and Broker-J do.
-//! - RabbitMQ 4 ignores a begin, and the client has not waited for it with its attach. `late` has these cases.
-//! - RabbitMQ answers a begin that it might have ignored, and a transfer or the answers to dozens of links come before
-//!   its end. sizegate takes the answer for that of the next session, as Proton does, and closes the connection at the
-//!   next begin.
 
 mod broker;
 mod client;
@@ -52,9 +48,14 @@ impl Play {
     /// Plays all events, and lets all answers arrive.
     fn run(terms: Terms, manner: Manner, events: &[Event]) -> Self {
         let mut raw = Raw::new(terms);
-        for side in SIDES {
-            raw.passes(side, &hello(None, None));
-        }
+        raw.passes(Side::Client, &hello(None, None));
+        let open = match manner {
+            Manner::RabbitMq3 => hello_of_rabbitmq("3.10.8"),
+            Manner::RabbitMq4 => hello_of_rabbitmq("4.2.5"),
+            Manner::BrokerJ => hello_with("product", &text("qpid")),
+            Manner::Artemis => hello_with("product", &text("artemis")),
+        };
+        raw.passes(Side::Broker, &open);
         let mut play = Self {
             gate: raw.gate,
             client: Client::new(manner),
@@ -128,6 +129,11 @@ impl Play {
             self.broker.read(usize::MAX);
             let moved = SIDES.map(|side| self.carry(side, usize::MAX));
             if moved == [false; 2] && self.broker.input.is_empty() {
+                assert_eq!(
+                    self.gate.undecided(Side::Client),
+                    0,
+                    "no frame waits for ever"
+                );
                 return;
             }
         }
