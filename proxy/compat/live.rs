@@ -36,7 +36,10 @@ impl LiveFacts {
     #[deprecated = "use `sizegate top --json`"]
     pub async fn into_json(self) -> String {
         let question = LiveQuestion::Report(Suggestion::Included);
-        self.resolve().answer(question).await
+        self.resolve()
+            .answer(question)
+            .await
+            .expect("a thread can start")
     }
 }
 

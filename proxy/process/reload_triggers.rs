@@ -5,17 +5,18 @@
 //! Whether the limits file has changed is decided in `settings/config/limits_reload.rs`.
 
 use std::future::pending;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use certs::Reload;
-use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
 use super::expiry::Expiries;
 use super::signals::ReloadSignal;
 use crate::services::Services;
+use crate::services::blocking::{BlockingError, run_blocking};
+use crate::services::lock::lock;
 use crate::services::traffic::ProblemKind;
 use crate::settings::config::report::{MAX_LISTED, is_exemption, listed};
 use crate::settings::config::{LimitsFile, LimitsReload, Problem, Problems, TlsFiles, Warning};
@@ -40,7 +41,7 @@ enum ReloadTrigger {
 
 impl Reloader {
     /// Checks and reloads the files until the program ends, and notifies the connections of new limits.
-    pub(crate) async fn run(mut self, mut reload_signal: ReloadSignal, services: Arc<Services>) {
+    pub(crate) async fn run(self, mut reload_signal: ReloadSignal, services: Arc<Services>) {
         let mut expiries = Expiries::report(&self.tls, &services);
         if let Some(limits) = &self.limits {
             services.metrics.limits_read();
@@ -49,8 +50,14 @@ impl Reloader {
 
         let has_tls = !self.tls.clients.is_empty() || self.tls.upstream.is_some();
         let interval = self.interval.filter(|_| has_tls || self.limits.is_some());
+        let limits = self.limits.map(|file| Arc::new(Mutex::new(file)));
+        // Why the last check could not even read the files.
+        let mut unread = None;
         loop {
-            let recheck = self.limits.as_ref().and_then(LimitsFile::recheck_after);
+            let recheck = limits.as_ref().and_then(|file| lock(file).recheck_after());
+            // A reload that a signal has asked for is not forgotten, even if there are no regular checks.
+            let recheck =
+                recheck.or((unread == Some(BlockingError::NoThread)).then_some(RETRY_AFTER));
             let trigger = tokio::select! {
                 () = reload_signal.next() => ReloadTrigger::Signal,
                 () = tick(interval.into_iter().chain(recheck).min()) => ReloadTrigger::Timer,
@@ -58,38 +65,46 @@ impl Reloader {
             };
 
             let TlsFiles { clients, upstream } = self.tls.clone();
-            let mut limits = self.limits.take();
-            let shared = Arc::clone(&services);
+            let (file, shared) = (limits.clone(), Arc::clone(&services));
             // The disk may be slow, and this thread also serves clients.
-            let reading = spawn_blocking(move || {
+            let reading = run_blocking(move || {
                 let clients = clients.iter().map(|certificates| certificates.reload());
                 let upstream = upstream.iter().map(|certificates| certificates.reload());
                 let reloads: Vec<_> = clients.chain(upstream).collect();
-                let reload = limits
-                    .as_mut()
-                    .map(|file| reload_limits(file, trigger, &shared));
-                (reloads, limits, reload)
+                let reload = file.map(|file| reload_limits(&mut lock(&file), trigger, &shared));
+                (reloads, reload)
             });
 
-            if let Ok((reloads, limits, reload)) = reading.await {
-                // A signal is always answered, even if there is nothing to reload.
-                if has_tls || limits.is_none() {
-                    Self::log_reloads(&reloads, trigger, &services);
-                }
-
-                if reloads.contains(&Reload::Reloaded) {
-                    expiries = Expiries::report(&self.tls, &services);
-                }
-
-                if let (Some(limits), Some(reload)) = (&limits, reload) {
-                    // The new limits already apply to each next message. But an idle client counts under a new limit of
-                    // connections only once it is woken, and the log line promises all of the limits.
-                    if matches!(reload, LimitsReload::Reloaded { .. }) {
-                        services.lifecycle.notify_connections().wake_in_turn().await;
+            let (reloads, reload) = match reading.await {
+                Ok(read) => read,
+                Err(error) => {
+                    if unread.replace(error).is_none() || trigger == ReloadTrigger::Signal {
+                        log_unread(error, &self.tls, limits.as_deref(), &services);
                     }
-                    log_limits(limits, reload, trigger, &services);
+                    continue;
                 }
-                self.limits = limits;
+            };
+            let was_unread = unread.take().is_some();
+
+            // A signal is always answered, even if there is nothing to reload.
+            if has_tls || limits.is_none() {
+                Self::log_reloads(&reloads, trigger, &services);
+            }
+            if reloads.contains(&Reload::Reloaded) {
+                expiries = Expiries::report(&self.tls, &services);
+            }
+
+            if let (Some(limits), Some(reload)) = (&limits, reload) {
+                // The new limits already apply to each next message. But an idle client counts under a new limit of
+                // connections only once it is woken, and the log line promises all of the limits.
+                if matches!(reload, LimitsReload::Reloaded { .. }) {
+                    services.lifecycle.notify_connections().wake_in_turn().await;
+                }
+                if was_unread && reload == LimitsReload::Unchanged {
+                    services.metrics.limits_read();
+                    list_problems(&[], &services);
+                }
+                log_limits(&lock(limits), reload, trigger, &services);
             }
         }
     }
@@ -154,11 +169,6 @@ fn log_limits(
     services: &Services,
 ) {
     let file = limits.path().display();
-    let list_problems = |problems: &[Problem]| {
-        let errors = problems.iter().map(ToString::to_string);
-        let listed = services.traffic.problems();
-        listed.replace(&ProblemKind::LimitsNotReloaded, errors);
-    };
 
     match reload {
         LimitsReload::Unchanged if trigger == ReloadTrigger::Signal => {
@@ -168,7 +178,7 @@ fn log_limits(
         LimitsReload::Unchanged => {}
         LimitsReload::Reloaded { added, removed, .. } => {
             services.limits_reloaded();
-            list_problems(&[]);
+            list_problems(&[], services);
             // In other programs, 0 can mean that nothing is allowed.
             let exemptions = Vec::from_iter(added.iter().filter(|it| is_exemption(it)).cloned());
             let hint =
@@ -182,13 +192,50 @@ fn log_limits(
         }
         LimitsReload::Failed(problems) => {
             services.metrics.limits_not_reloaded();
-            list_problems(&problems.0);
+            list_problems(&problems.0, services);
             log_problems(&problems);
         }
-        LimitsReload::StillFailing(problems) if trigger == ReloadTrigger::Signal => {
-            log_problems(&problems);
+        LimitsReload::StillFailing(problems) => {
+            list_problems(&problems.0, services);
+            if trigger == ReloadTrigger::Signal {
+                log_problems(&problems);
+            }
         }
-        LimitsReload::StillFailing(_) => {}
+    }
+}
+
+/// Shows in `top` why the limits file is not in force.
+fn list_problems(problems: &[Problem], services: &Services) {
+    let errors = problems.iter().map(ToString::to_string);
+    let listed = services.traffic.problems();
+    listed.replace(&ProblemKind::LimitsNotReloaded, errors);
+}
+
+/// Logs and counts a check that could not read the files.
+fn log_unread(
+    error: BlockingError,
+    tls: &TlsFiles,
+    limits: Option<&Mutex<LimitsFile>>,
+    services: &Services,
+) {
+    if !tls.clients.is_empty() || tls.upstream.is_some() {
+        services.metrics.certificates_not_reloaded.inc();
+        services.metrics.families.certificates_usable.set(0);
+        let listed = services.traffic.problems();
+        listed.replace(
+            &ProblemKind::CertificatesNotReloaded,
+            [error.to_string()].into_iter(),
+        );
+        warn!(%error, "certificates not reloaded");
+    }
+
+    if let Some(limits) = limits.map(lock) {
+        let problem = Problem::LimitsFile {
+            file: limits.path().display().to_string(),
+            fault: error.to_string(),
+        };
+        let failed = LimitsReload::Failed(Problems(vec![problem]));
+        log_limits(&limits, failed, ReloadTrigger::Timer, services);
     }
 }
 
@@ -217,3 +264,6 @@ async fn tick(interval: Option<Duration>) {
         None => pending().await,
     }
 }
+
+/// The pause after a check that had no thread.
+const RETRY_AFTER: Duration = Duration::from_secs(1);

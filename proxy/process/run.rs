@@ -192,6 +192,7 @@ impl Sidecar {
                 .spawn(move || {
                     if let Err(error) = runtime.block_on(serve(sockets, &shared)) {
                         error!(%error, "relay thread failed");
+                        shared.services.lifecycle.failed.cancel();
                     }
                 })
                 .map_err(RunError::Thread)?;
@@ -224,14 +225,14 @@ impl Sidecar {
         let lifecycle = &shared.services.lifecycle;
         let services = || Arc::clone(&shared.services);
 
-        spawn(shared, self.files.run(reload_signal, services()));
-        spawn(shared, services().keep_time());
+        spawn(&shared.services, self.files.run(reload_signal, services()));
+        spawn(&shared.services, services().keep_time());
         if let Some(state) = state.clone() {
-            spawn(shared, state.keep());
+            spawn(&shared.services, state.keep());
         }
         if let Some(limit) = self.memory_limit {
             let services = services();
-            spawn(shared, async move {
+            spawn(&shared.services, async move {
                 limit
                     .run(&services.memory, &services.metrics, &services.traffic)
                     .await;
@@ -239,32 +240,38 @@ impl Sidecar {
         }
 
         let brokers = Arc::clone(&self.site.probes);
-        spawn(shared, Arc::clone(&brokers).keep_current());
-        spawn(shared, Arc::clone(&brokers).look_for_restarts());
+        spawn(&shared.services, Arc::clone(&brokers).keep_current());
+        spawn(&shared.services, Arc::clone(&brokers).look_for_restarts());
         // Before readiness is reported, so that a client that connects then finds the port of a running broker open.
         let starts = JoinSet::from_iter(self.watches.into_iter().map(BrokerWatch::start));
         for watch in starts.join_all().await {
             // A watch holds its ports, so it has to end when the shutdown closes them.
             let draining = lifecycle.draining.clone();
-            spawn(shared, draining.run_until_cancelled_owned(watch.run()));
+            spawn(
+                &shared.services,
+                draining.run_until_cancelled_owned(watch.run()),
+            );
         }
 
         if let Some(socket) = self.admin_listener {
             let listener = TcpListener::from_std(socket).map_err(RunError::Runtime)?;
             let services = services();
-            spawn(shared, AdminPort { services, brokers }.serve(listener));
+            spawn(
+                &shared.services,
+                AdminPort { services, brokers }.serve(listener),
+            );
         }
 
         if let Some(socket) = self.live_listener {
             let listener = TcpListener::from_std(socket).map_err(RunError::Runtime)?;
-            spawn(shared, page::serve_facts(listener, facts.clone()));
+            spawn(&shared.services, page::serve_facts(listener, facts.clone()));
         }
 
         if let Some(listener) = self.top_listener {
             let user = rustix::process::geteuid().as_raw();
             let answers = live::socket::serve_site(listener, user, facts, Some(self.site));
             let state = state.clone();
-            spawn(shared, async move {
+            spawn(&shared.services, async move {
                 // Otherwise `suggest` and `plan` could miss the earlier sizes right after a start.
                 if let Some(state) = state {
                     state.wait_for_load().await;
@@ -292,17 +299,20 @@ impl Sidecar {
         select! {
             served = serve(sockets, shared) => served?,
             () = signals.stop_within(Some(times)) => {}
+            () = lifecycle.failed.cancelled() => {}
         }
         let second_signal = signals.stop();
         let outcome = drain(lifecycle, &shared.services, times, second_signal).await;
 
         if let Some(state) = state {
-            // In a task, the panic for a thread that cannot start does not change the exit code.
-            _ = tokio::spawn(state.save_at_stop()).await;
+            state.save_at_stop().await;
         }
         telemetry::finish_log(&shared.services.refusals);
         info!(outcome = outcome.as_str(), "stopped");
-        Ok(outcome)
+        match lifecycle.failed.is_cancelled() {
+            true => Err(RunError::Task),
+            false => Ok(outcome),
+        }
     }
 }
 
@@ -328,24 +338,38 @@ async fn serve(sockets: Vec<ListeningSocket>, shared: &Arc<Relay>) -> Result<(),
 
         let accepting = listen::accept_for(listener, listening.port, stop, reception);
         if has_tls {
-            spawn(shared, Arc::clone(&time_share).run_last(accepting));
+            spawn(
+                &shared.services,
+                Arc::clone(&time_share).run_last(accepting),
+            );
         } else {
-            spawn(shared, accepting);
+            spawn(&shared.services, accepting);
         }
     }
 
-    spawn(shared, time_share.run());
-    spawn(shared, return_freed_memory());
+    spawn(&shared.services, time_share.run());
+    spawn(&shared.services, return_freed_memory());
 
     lifecycle.draining.cancelled().await;
     lifecycle.connections.wait().await;
     Ok(())
 }
 
-/// Starts a task that pauses while an allocation could kill the process.
-fn spawn(shared: &Relay, task: impl Future<Output: Send> + Send + 'static) {
-    let memory = Arc::clone(&shared.services.memory);
-    tokio::spawn(memory.outside_emergencies(task));
+/// Starts a lasting task, which pauses while an allocation could kill the process.
+///
+/// If it panics, sizegate shuts down and fails, so that it is restarted. Otherwise it would seem healthy, although it
+/// no longer reloads its files or accepts clients.
+pub(super) fn spawn(
+    services: &Services,
+    task: impl Future<Output: Send + 'static> + Send + 'static,
+) {
+    let task = tokio::spawn(Arc::clone(&services.memory).outside_emergencies(task));
+    let failed = services.lifecycle.failed.clone();
+    tokio::spawn(async move {
+        if task.await.is_err_and(|error| error.is_panic()) {
+            failed.cancel();
+        }
+    });
 }
 
 fn runtime() -> Result<Runtime, RunError> {
@@ -388,6 +412,9 @@ pub enum RunError {
     /// A thread could not be started.
     #[error("cannot start a thread")]
     Thread(#[source] io::Error),
+    /// A part of the program has ended that it cannot do without.
+    #[error("a task has failed; the log has the cause")]
+    Task,
 }
 
 impl From<PortError> for RunError {

@@ -167,3 +167,17 @@ async fn sighup_does_not_stop_the_program_and_sigterm_does() {
     send("INT");
     signals.stop().await;
 }
+
+#[tokio::test]
+async fn only_the_panic_of_a_lasting_task_fails_the_program() {
+    let metrics = Metrics::new(&[], &[], &[]).expect("metrics that have names");
+    let failed = &metrics.lifecycle.failed;
+    super::run::spawn(&metrics, async {});
+    for _ in 0..3 {
+        tokio::task::yield_now().await;
+    }
+    assert!(!failed.is_cancelled());
+
+    super::run::spawn(&metrics, async { panic!("a defect") });
+    failed.cancelled().await;
+}

@@ -10,6 +10,7 @@
 //! | `telemetry` | the log and the metrics |
 //! | `traffic` | who sends what, for the tools |
 
+pub(crate) mod blocking;
 pub(crate) mod brokers;
 mod hashed;
 pub(crate) mod lifecycle;

@@ -1,14 +1,14 @@
 //! Calls of a library that panics where it should return an error.
 //!
 //! nix panics if the kernel answers `getsockopt` with fewer bytes than were asked for, as older kernels and some sandboxes
-//! do. Without `unsafe`, there is no other way to make that call. So the panic is caught, and a flag of the thread keeps the
-//! panic hook from logging it as a defect. This needs a build that unwinds, as all of sizegate's do.
+//! do. Without `unsafe`, there is no other way to make that call. tokio panics if it cannot start a thread. So the panic is
+//! caught, and a flag of the thread keeps the panic hook from logging it as a defect. This needs a build that unwinds, as
+//! all of sizegate's do.
 
 use std::cell::Cell;
 
 /// Makes such a call. `None` stands for its panic.
-#[cfg(all(target_os = "linux", not(portable)))]
-pub(super) fn catch_expected_panic<T>(call: impl FnOnce() -> T) -> Option<T> {
+pub(crate) fn catch_expected_panic<T>(call: impl FnOnce() -> T) -> Option<T> {
     IS_EXPECTED.set(true);
     let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(call));
     IS_EXPECTED.set(false);

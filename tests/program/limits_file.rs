@@ -216,3 +216,56 @@ fn a_gauge_shows_a_faulty_file_until_it_is_corrected() {
         assert_eq!(sidecar.metrics().value(name, &[]), expected, "{text}");
     }
 }
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_reload_without_a_thread_fails_visibly_and_succeeds_when_threads_can_start_again() {
+    let mut map = ConfigMap::new("--max-message-size 1Ki\n");
+    let mut command = program();
+    // A limit of processes does not bind root. A thread with such a stack fails in the same way, for lack of addresses.
+    command.env("RUST_MIN_STACK", (1_u64 << 30).to_string());
+    command.args(["--upstream", "127.0.0.1:1"]);
+    let sidecar = Sidecar::start_by(
+        command,
+        &["--limits-file", &map.file(), "--reload-interval", "0s"],
+    );
+
+    sidecar.limit_address_space(Some(512 << 20));
+    map.replace("--max-message-size 2Ki\n");
+    sidecar.signal("HUP");
+    let line = sidecar.nth_line("limits not reloaded", 1);
+    assert!(
+        field(&line, "error").contains("cannot start a thread"),
+        "{line}"
+    );
+    assert_eq!(sidecar.metrics().value(RELOADS, &FAILURE), 1.0);
+
+    sidecar.limit_address_space(None);
+    assert_eq!(
+        field(&sidecar.nth_line("limits reloaded", 1), "added"),
+        "--max-message-size 2048"
+    );
+    map.replace("--max-message-size 3Ki\n");
+    sidecar.signal("HUP");
+    sidecar.nth_line("limits reloaded", 2);
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_large_file_of_another_kind_fails_its_reload_with_little_memory() {
+    let mut map = ConfigMap::new("--max-message-size 1Ki\n");
+    let conversation =
+        Conversation::start(&["--limits-file", &map.file(), "--reload-interval", "0s"]);
+    let sidecar = &conversation.sidecar;
+    let before = sidecar.peak_rss_kib();
+
+    for (failures, text) in (1..).zip(["1 2 3 4\n", "1 ", "1\n", "--x "]) {
+        map.replace(&text.repeat(8_000_000 / text.len()));
+        sidecar.signal("HUP");
+        sidecar.metric_becomes(RELOADS, &FAILURE, f64::from(failures));
+    }
+    let grown = sidecar.peak_rss_kib() - before;
+    assert!(grown < 100_000, "{grown} KiB");
+    let error = field(&sidecar.nth_line("limits not reloaded", 1), "error");
+    assert!(error.contains("is this the right file?"), "{error}");
+}

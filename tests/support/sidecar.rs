@@ -165,6 +165,17 @@ impl Sidecar {
         self.status("VmHWM:")
     }
 
+    /// Lets its address space grow by at most so many bytes, or by any number.
+    #[cfg(target_os = "linux")]
+    pub fn limit_address_space(&self, growth: Option<u64>) {
+        use rustix::process::{Resource, Rlimit, prlimit};
+        let limit = Rlimit {
+            current: growth.map(|bytes| (self.status("VmSize:") << 10) + bytes),
+            maximum: None,
+        };
+        prlimit(Some(Pid::from_child(&self.child)), Resource::As, limit).unwrap();
+    }
+
     /// Whether the kernel may give it transparent huge pages.
     pub fn may_get_huge_pages(&self) -> bool {
         self.status("THP_enabled:") != 0

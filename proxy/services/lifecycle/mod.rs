@@ -37,6 +37,8 @@ pub struct Lifecycle {
     pub draining: CancellationToken,
     /// Cancelled when all remaining connections must end at once.
     pub cut: CancellationToken,
+    /// Cancelled when a task has ended that the program cannot do without. That begins the drain.
+    pub(crate) failed: CancellationToken,
     /// One task for each open connection.
     pub connections: TaskTracker,
     /// Tells the connections of new limits, or of a new stage.

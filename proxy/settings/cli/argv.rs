@@ -52,7 +52,7 @@ impl Splitter {
         }
     }
 
-    /// Returns the flags, and a description of every error.
+    /// Returns the flags, and a description of each error, up to [`MAX_FAULTS`].
     pub(super) fn split(
         &mut self,
         words: impl Iterator<Item = OsString>,
@@ -60,7 +60,9 @@ impl Splitter {
         let mut words = words.peekable();
         let mut typed = Vec::new();
         let mut faults = Vec::new();
-        while let Some(word) = words.next() {
+        while faults.len() < MAX_FAULTS
+            && let Some(word) = words.next()
+        {
             if word == "--" {
                 if let Some(word) = words.next() {
                     faults.push(no_flag(&word.to_string_lossy(), self.scope));
@@ -236,3 +238,5 @@ fn not_utf_8(word: &OsStr) -> String {
 const SEE_HELP: &str = "sizegate --help lists those that exist";
 /// The most unknown names for which a similar flag is searched.
 const MAX_ADVICE: usize = 100;
+/// An error takes a hundred times the memory of a short word, and a wrong file has one for each word.
+pub(crate) const MAX_FAULTS: usize = 1_000;

@@ -6,21 +6,28 @@
 use std::ffi::OsString;
 
 use certs::text::{clean, decode, is_dash};
+use shlex::Shlex;
 
-use super::argv::Splitter;
+use super::argv::{MAX_FAULTS, Splitter};
 use super::definitions::{FlagScope, definition};
 use super::{Invocation, without_url_password};
 
 impl Invocation {
-    /// Adds the valid flags of a limits file. Describes every error, with its line.
+    /// Adds the valid flags of a limits file. Describes each error with its line, and stops after [`MAX_FAULTS`].
     pub(crate) fn with_limits_file(&self, text: &str) -> (Self, Vec<String>) {
         let mut merged = self.clone();
         let mut splitter = Splitter::new(FlagScope::LimitsFile);
         let mut all = Vec::new();
         for (number, text) in (1..).zip(clean(text).lines()) {
-            let (flags, mut faults) = match (words(text), foreign_comment(text)) {
+            if all.len() >= MAX_FAULTS {
+                all.insert(0, format!("line {number} and later lines are not read, because of so many errors: is this the right file?"));
+                break;
+            }
+
+            let line = for_shell(text);
+            let (flags, mut faults) = match (words(&line), foreign_comment(text)) {
                 (_, Some(fault)) => (Vec::new(), vec![fault]),
-                (Some(words), None) => splitter.split(words.into_iter().map(OsString::from)),
+                (Some(words), None) => splitter.split(words.map(OsString::from)),
                 (None, None) => {
                     let text = without_url_password(text);
                     let fault = format!("{text:?}: a quotation mark is not closed");
@@ -38,7 +45,7 @@ impl Invocation {
                 faults.push("there are several flags: use one line for each".to_owned());
             }
 
-            for mut flag in flags {
+            for mut flag in flags.into_iter().take(MAX_FAULTS) {
                 let name = flag.flag;
                 flag.line = Some(number);
                 faults.extend(match definition(name).filter(|flag| flag.scope == FlagScope::LimitsFile) {
@@ -71,7 +78,7 @@ pub(crate) fn decode_limits_file(bytes: &[u8]) -> Result<String, usize> {
     // A byte is in a comment if the words of its line do not depend on it.
     let [one, other] = ['a', 'b'].map(|letter| clean(&with_invalid_bytes(bytes, |_| letter)));
     for (number, (one, other)) in (1..).zip(one.lines().zip(other.lines())) {
-        if one != other && foreign_comment(one).is_none() && words(one) != words(other) {
+        if one != other && foreign_comment(one).is_none() && !have_same_words(one, other) {
             return Err(number);
         }
     }
@@ -100,9 +107,19 @@ pub(super) fn foreign_comment(text: &str) -> Option<String> {
     Some(format!("`{mark}` does not begin a comment: use # instead"))
 }
 
-/// The words of a line before its comment; none if a quotation mark is not closed.
-fn words(line: &str) -> Option<Vec<String>> {
-    shlex::split(&for_shell(line))
+/// The words of a line before its comment; none if a quotation mark is not closed. A line can have millions, so they
+/// are not collected.
+fn words(line: &str) -> Option<Shlex<'_>> {
+    let mut trial = Shlex::new(line);
+    trial.by_ref().for_each(drop);
+    (!trial.had_error).then(|| Shlex::new(line))
+}
+
+fn have_same_words(one: &str, other: &str) -> bool {
+    match (words(&for_shell(one)), words(&for_shell(other))) {
+        (Some(one), Some(other)) => one.eq(other),
+        (one, other) => one.is_none() && other.is_none(),
+    }
 }
 
 /// A line with plain dashes, spaces and quotation marks around its value. Names within the value stay as they are.

@@ -32,6 +32,7 @@ use std::ffi::OsString;
 pub(crate) use addresses::listen as listen_address;
 pub use addresses::{AdminAddress, ForListener, ListenAddress, Upstream};
 pub(crate) use advice::meant;
+pub(crate) use argv::MAX_FAULTS;
 pub use argv::TypedFlag;
 pub use definitions::{Flag, flags, in_effect, typed_flags};
 pub(crate) use definitions::{ON_BROKER_DOWN, ON_OVERSIZE_FOR, TLS_CLIENT_AUTH, quoted};

@@ -6,7 +6,7 @@ use std::iter::repeat;
 use gate::policy::{LimitSpecError, UndeclaredGroup};
 
 use super::selectors::{corrected, describe};
-use crate::settings::cli::{EarlyExit, Invocation, quoted};
+use crate::settings::cli::{EarlyExit, Invocation, MAX_FAULTS, quoted};
 
 /// One problem.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
@@ -123,6 +123,7 @@ pub(super) fn parse_each<T, E: Into<Problem>>(
     for (text, number) in texts.iter().zip(line.lines_of(flag).chain(repeat(None))) {
         match parse(text) {
             Ok(value) => values.push(value),
+            Err(_) if problems.len() >= MAX_FAULTS => {}
             Err(error) => {
                 let meant = corrected(text, "#").filter(|_| flag != "--group");
                 let mut problem = error.into();

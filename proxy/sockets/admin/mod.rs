@@ -10,10 +10,10 @@ use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
 use hyper::{Method, Request, Response, StatusCode};
 use tokio::net::TcpListener;
-use tokio::task::spawn_blocking;
 
 use self::http::{found, method_not_allowed, text};
 use crate::services::Services;
+use crate::services::blocking::run_blocking;
 use crate::sockets::upstream::BrokerProbes;
 
 /// The state behind the answers.
@@ -41,8 +41,13 @@ impl AdminPort {
         match path {
             "/metrics" if reads => {
                 // This thread also serves clients, and many rules or descriptors take their time.
-                let rendered = spawn_blocking(move || self.services.render()).await;
-                found(METRICS_TYPE, rendered.expect("the runtime still runs"))
+                let services = Arc::clone(&self.services);
+                let rendered = run_blocking(move || services.render()).await;
+                // The metrics matter most when no thread can start, because they show the failed reloads.
+                found(
+                    METRICS_TYPE,
+                    rendered.unwrap_or_else(|_| self.services.render()),
+                )
             }
             "/metrics" => method_not_allowed("GET, HEAD"),
             "/livez" | "/healthz" | "/readyz" | "/brokerz" if !reads && !checks => {

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use gate::internal::RuleName;
 use gate::internal::{ClientRule, denials};
 use gate::policy::{Direction, Mode, Policy, Quota, QuotaKind, RuleUsage, Volume};
-use tokio::task::spawn_blocking;
 
 use crate::services::Services;
+use crate::services::blocking::{BlockingError, run_blocking};
 use crate::services::brokers::{RepeatedCut, RuleUse};
 use crate::services::names::without_signatures;
 use crate::services::traffic::{Load, ProblemReport};
@@ -39,15 +39,15 @@ pub(crate) enum LiveQuestion {
 
 impl Facts {
     /// The answer as JSON. It is made on another thread, because that takes several milliseconds.
-    pub(crate) async fn answer(self, question: LiveQuestion) -> String {
-        let json = spawn_blocking(move || match question {
+    pub(crate) async fn answer(self, question: LiveQuestion) -> Result<String, BlockingError> {
+        run_blocking(move || match question {
             LiveQuestion::Report(suggestion) => self.full_report(suggestion).json(),
             LiveQuestion::Listeners => serde_json::json!({ "listen": self.listen }).to_string(),
             LiveQuestion::Snapshot => self.snapshot(),
             // This needs a `Site`, which a program that serves the socket by itself does not have.
             LiveQuestion::Checks => "null".to_owned(),
-        });
-        json.await.expect("the runtime still runs")
+        })
+        .await
     }
 
     pub(crate) fn full_report(&self, suggestion: Suggestion) -> FullReport {

@@ -52,8 +52,11 @@ pub(crate) async fn serve_site(
                 (LiveQuestion::Checks, Some(site)) => site.clone().answer(facts.clone()).await,
                 (question, _) => facts.clone().answer(question).await,
             };
-            // A caller that does not read its answer loses it.
-            let _ = timeout(TIMEOUT, stream.write_all(json.as_bytes())).await;
+            match json {
+                // A caller that does not read its answer loses it.
+                Ok(json) => _ = timeout(TIMEOUT, stream.write_all(json.as_bytes())).await,
+                Err(error) => warn!(%error, "sizegate top unavailable"),
+            }
         }
     }
 }

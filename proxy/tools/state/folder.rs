@@ -13,6 +13,7 @@ use std::time::SystemTime;
 use rustix::fs::{FlockOperation, Mode, OFlags, flock, openat};
 use rustix::io::Errno;
 
+use crate::services::blocking::BlockingError;
 use crate::tools::snapshot;
 
 /// A folder that this process has locked.
@@ -61,6 +62,8 @@ pub(super) enum StateError {
     Hanging,
     #[error("has to wait, because memory is short; if this lasts, raise the memory limit")]
     MemoryShort,
+    #[error("has to wait: {0}")]
+    NotRun(BlockingError),
 }
 
 impl Folder {

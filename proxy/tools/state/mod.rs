@@ -21,7 +21,7 @@ use std::time::Duration;
 use rustix::process::Signal;
 use tokio::select;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::task::{JoinHandle, spawn_blocking};
+use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
@@ -30,6 +30,7 @@ use self::folder::{FILE, StateError};
 use self::saver::{CHECK_INTERVAL, Occasion, Saver};
 use super::live::facts::Facts;
 use crate::services::Services;
+use crate::services::blocking::run_blocking;
 use crate::services::lock::lock;
 use crate::services::traffic::ProblemKind;
 
@@ -93,9 +94,15 @@ impl State {
     /// Runs a step on another thread. Returns that step if it has not ended after [`MAX_WAIT`].
     async fn step(self: &Arc<Self>, occasion: Occasion) -> Option<JoinHandle<()>> {
         let state = Arc::clone(self);
-        let mut step = spawn_blocking(move || {
-            let mut saver = lock(&state.saver);
-            state.report(saver.step(occasion, Instant::now()));
+        let mut step = tokio::spawn(async move {
+            let shared = Arc::clone(&state);
+            let stepped = run_blocking(move || {
+                let mut saver = lock(&shared.saver);
+                shared.report(saver.step(occasion, Instant::now()));
+            });
+            if let Err(error) = stepped.await {
+                state.report(Err(StateError::NotRun(error)));
+            }
         });
 
         if timeout(MAX_WAIT, &mut step).await.is_ok() {

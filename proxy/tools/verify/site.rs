@@ -9,10 +9,10 @@ use gate::internal::{LimitSign, PROTOCOL_SYNTAXES};
 use gate::policy::{Direction, Policy};
 use gate::protocols::OnUnknown;
 use serde::{Deserialize, Serialize};
-use tokio::task::spawn_blocking;
 
 use super::anonymous::AnonymousLogins;
 use super::{Check, CheckTopic, Status, files, limits, problems, sentence};
+use crate::services::blocking::{BlockingError, run_blocking};
 use crate::services::brokers::{BrokerState, BrokerStates, Conflict, RepeatedCut, RuleUse};
 use crate::services::names::without_signatures;
 use crate::services::traffic::{ProblemKind, ProblemReport};
@@ -56,12 +56,11 @@ pub(super) struct SiteReport {
 
 impl Site {
     /// The report as JSON, after the probes that a request for `/brokerz` would cause.
-    pub(crate) async fn answer(self, facts: Facts) -> String {
+    pub(crate) async fn answer(self, facts: Facts) -> Result<String, BlockingError> {
         self.probes.are_reachable().await;
         // The limits file may be on a slow disk.
-        let report = spawn_blocking(move || self.report(&facts)).await;
-        serde_json::to_string(&report.expect("the runtime still runs"))
-            .expect("all keys are strings")
+        let report = run_blocking(move || self.report(&facts)).await?;
+        Ok(serde_json::to_string(&report).expect("all keys are strings"))
     }
 
     fn report(&self, facts: &Facts) -> SiteReport {

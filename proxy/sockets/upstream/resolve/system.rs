@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use dns_lookup::{AddrFamily, AddrInfoHints, LookupErrorKind, SockType, getaddrinfo};
-use tokio::task::spawn_blocking;
 
+use crate::services::blocking::run_blocking;
 use crate::settings::cli::Upstream;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,7 +35,7 @@ pub(super) async fn ask(
         hints.address = AddrFamily::Inet.into();
     }
 
-    let blocking = spawn_blocking(move || {
+    let blocking = run_blocking(move || {
         let found = getaddrinfo(Some(&host), Some(&port.to_string()), Some(hints));
         let found = found.map_err(|error| match error.kind() {
             LookupErrorKind::NoName | LookupErrorKind::NoData => {

@@ -58,10 +58,10 @@ async fn respond<B>(request: &Request<B>, facts: Facts) -> Response<Full<Bytes>>
                 Some("suggestion=no") => Suggestion::Omitted,
                 _ => Suggestion::Included,
             };
-            found(
-                "application/json",
-                facts.answer(LiveQuestion::Report(suggestion)).await,
-            )
+            match facts.answer(LiveQuestion::Report(suggestion)).await {
+                Ok(json) => found("application/json", json),
+                Err(_) => text(StatusCode::SERVICE_UNAVAILABLE, "cannot make the report"),
+            }
         }
         _ => text(StatusCode::NOT_FOUND, "not found"),
     }
