@@ -40,6 +40,10 @@ class Trial:
         began, seeds = time.monotonic(), self.pending()[:MAX_SEEDS_PER_START]
         with ThreadPoolExecutor(MAX_PLAYS) as pool:
             list(pool.map(lambda seed: self.play(seed, stalled), seeds))
+
+        # amqtt drops clients that subscribe at the same time, so further tries run alone.
+        for seed in seeds * (MAX_TRIES - 1):
+            self.play(seed, stalled)
         self.seconds += time.monotonic() - began
 
         for seed in seeds:
@@ -47,14 +51,15 @@ class Trial:
                 self.report(seed)
 
     def play(self, seed: int, stalled: threading.Event) -> None:
-        while seed not in self.sizes and self.tries[seed] < MAX_TRIES and not stalled.is_set():
-            self.tries[seed] += 1
-            try:
-                self.sizes[seed] = Play.of_seed(self.service, seed).run()
-            except DroppedError:
-                continue
-            except StalledError:
-                stalled.set()
+        if seed in self.sizes or self.tries[seed] == MAX_TRIES or stalled.is_set():
+            return
+        self.tries[seed] += 1
+        try:
+            self.sizes[seed] = Play.of_seed(self.service, seed).run()
+        except DroppedError:
+            return
+        except StalledError:
+            stalled.set()
 
     def conclude(self) -> bool:
         """Prints a summary, and returns whether the trial has passed."""
