@@ -3,6 +3,11 @@
 # This file creates a new broker. Apply it in a namespace of its own, because it would replace an
 # existing broker named mosquitto. The steps are in docs/integrations/kubernetes.md.
 #
+# The pod starts once you have created a secret with the clients' passwords. Omit -c for further users:
+#
+#     mosquitto_passwd -c passwords camera
+#     kubectl -n NAMESPACE create secret generic mosquitto-passwords --from-file=passwords
+#
 # Unlike in mosquitto-sidecar.yaml, Kubernetes stops both containers at the same time. The preStop
 # hook of the broker waits until sizegate has closed all connections gradually. Until then, the
 # broker can still acknowledge messages.
@@ -13,7 +18,8 @@ metadata:
 data:
   mosquitto.conf: |
     listener 1884 127.0.0.1
-    allow_anonymous true
+    allow_anonymous false
+    password_file /mosquitto/secret/passwords
     # Above the largest limit of sizegate. The default of mosquitto 2.1 is 2,000,000.
     max_packet_size 17000000
     persistence true
@@ -142,6 +148,10 @@ spec:
         - name: mosquitto
           image: docker.io/library/eclipse-mosquitto:2
           terminationMessagePolicy: FallbackToLogsOnError
+          env:
+            # Kubernetes mounts a secret's files as symbolic links, which mosquitto 2.1 otherwise refuses.
+            - name: MOSQUITTO_UNSAFE_ALLOW_SYMLINKS
+              value: "1"
           lifecycle:
             preStop:
               exec:
@@ -174,7 +184,15 @@ spec:
               mountPath: /mosquitto/config
             - name: data
               mountPath: /mosquitto/data
+            - name: passwords
+              mountPath: /mosquitto/secret
+              readOnly: true
       volumes:
+        - name: passwords
+          secret:
+            secretName: mosquitto-passwords
+            # mosquitto reads the file through fsGroup. Its warning that root owns the file is harmless.
+            defaultMode: 0440
         - name: limits
           configMap:
             name: sizegate

@@ -3,6 +3,11 @@
 # This file creates a new broker. Apply it in a namespace of its own, because it would replace an
 # existing broker named mosquitto. The steps are in docs/integrations/kubernetes.md.
 #
+# The pod starts once you have created a secret with the clients' passwords. Omit -c for further users:
+#
+#     mosquitto_passwd -c passwords camera
+#     kubectl -n NAMESPACE create secret generic mosquitto-passwords --from-file=passwords
+#
 # mosquitto still listens on port 1883, and clients still connect to that port. An iptables rule in
 # the pod redirects their connections to sizegate, which gets the original destination from the
 # kernel and connects to it.
@@ -22,7 +27,8 @@ data:
   mosquitto.conf: |
     # IPv4 only, like the rules below, so that no client bypasses sizegate.
     listener 1883 0.0.0.0
-    allow_anonymous true
+    allow_anonymous false
+    password_file /mosquitto/secret/passwords
     # Above the largest limit of sizegate. The default of mosquitto 2.1 is 2,000,000.
     max_packet_size 17000000
     persistence true
@@ -189,14 +195,18 @@ spec:
         - name: mosquitto
           image: docker.io/library/eclipse-mosquitto:2
           terminationMessagePolicy: FallbackToLogsOnError
+          env:
+            # Kubernetes mounts a secret's files as symbolic links, which mosquitto 2.1 otherwise refuses.
+            - name: MOSQUITTO_UNSAFE_ALLOW_SYMLINKS
+              value: "1"
           ports:
             - name: mqtt
               containerPort: 1883
           # A port probe by Kubernetes would reach sizegate, not the broker.
           readinessProbe:
             exec:
-              # With allow_anonymous false, add -u and -P.
-              command: [mosquitto_sub, -t, $SYS/broker/uptime, -C, "1", -W, "3"]
+              # This needs no login: it looks for a socket that listens (0A) on port 1883 (075B).
+              command: [grep, -q, ":075B 00000000:0000 0A", /proc/net/tcp]
             periodSeconds: 10
             timeoutSeconds: 5
           resources:
@@ -221,7 +231,15 @@ spec:
               mountPath: /mosquitto/config
             - name: data
               mountPath: /mosquitto/data
+            - name: passwords
+              mountPath: /mosquitto/secret
+              readOnly: true
       volumes:
+        - name: passwords
+          secret:
+            secretName: mosquitto-passwords
+            # mosquitto reads the file through fsGroup. Its warning that root owns the file is harmless.
+            defaultMode: 0440
         - name: limits
           configMap:
             name: sizegate

@@ -3,8 +3,13 @@
 # This file creates a new broker. Apply it in a namespace of its own, because it would replace an
 # existing broker named mosquitto. The steps are in docs/integrations/kubernetes.md.
 #
+# The pod starts once you have created a secret with the clients' passwords. Omit -c for further users:
+#
+#     mosquitto_passwd -c passwords camera
+#     kubectl -n NAMESPACE create secret generic mosquitto-passwords --from-file=passwords
+#
 # sizegate listens on the port that clients use. mosquitto listens only inside the pod, and sees all
-# clients as 127.0.0.1.
+# clients at the pod's own address.
 #
 # A native sidecar is an init container that keeps running. It starts before the broker. A client that
 # connects before the broker is ready waits for up to 4 seconds (--connect-timeout). The sidecar stops
@@ -18,7 +23,8 @@ data:
     # One listener for each listener of sizegate, so that each can have its own login settings.
     listener 1884 127.0.0.1
     listener 1885 127.0.0.1
-    allow_anonymous true
+    allow_anonymous false
+    password_file /mosquitto/secret/passwords
     # Above the largest limit of sizegate. The default of mosquitto 2.1 is 2,000,000.
     max_packet_size 17000000
     persistence true
@@ -164,6 +170,10 @@ spec:
         - name: mosquitto
           image: docker.io/library/eclipse-mosquitto:2
           terminationMessagePolicy: FallbackToLogsOnError
+          env:
+            # Kubernetes mounts a secret's files as symbolic links, which mosquitto 2.1 otherwise refuses.
+            - name: MOSQUITTO_UNSAFE_ALLOW_SYMLINKS
+              value: "1"
           # sizegate checks the broker's port. A TCP probe of the clients' port would pass without a broker.
           readinessProbe:
             httpGet:
@@ -192,7 +202,15 @@ spec:
               mountPath: /mosquitto/config
             - name: data
               mountPath: /mosquitto/data
+            - name: passwords
+              mountPath: /mosquitto/secret
+              readOnly: true
       volumes:
+        - name: passwords
+          secret:
+            secretName: mosquitto-passwords
+            # mosquitto reads the file through fsGroup. Its warning that root owns the file is harmless.
+            defaultMode: 0440
         - name: config
           configMap:
             name: mosquitto

@@ -22,7 +22,9 @@ metadata:
   name: mosquitto
 data:
   mosquitto.conf: |
+    # In a pod with only IPv6, write ::1 here and [::1]:1884 in --upstream, or clients need a user name.
     listener 1884 127.0.0.1
+    # sizegate admits only clients with a certificate, and no other pod can reach this listener.
     allow_anonymous true
     # Above the largest limit of sizegate. The default of mosquitto 2.1 is 2,000,000.
     max_packet_size 17000000
@@ -91,7 +93,7 @@ spec:
             - --upstream=127.0.0.1:1884
             - --tls-cert=/tls/tls.crt
             - --tls-key=/tls/tls.key
-            # Without this line, clients need no certificates.
+            # Keep this line: the broker asks for no password, so any client would get in without it.
             - --tls-client-ca=/tls/ca.crt
             - --limits-file=/limits/limits
             - --reload-interval=10s

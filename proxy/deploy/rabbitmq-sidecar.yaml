@@ -7,9 +7,7 @@
 # 5672 for AMQP 0-9-1 and AMQP 1.0, which it detects, and 1883 for MQTT. mosquitto-sidecar.yaml
 # describes how a native sidecar starts and stops.
 #
-# The broker listens only inside the pod, so all connections come from 127.0.0.1. PROXY headers give
-# it the real addresses, but it still treats all clients as local. So sizegate itself refuses remote
-# logins as guest (--local-user).
+# The broker listens only inside the pod. PROXY headers give it the real addresses of the clients.
 #
 # The pod needs a secret with the broker's first user. It starts once you have created that secret:
 #
@@ -103,7 +101,6 @@ spec:
             # While the broker is away, clients fail over to another node as they would directly.
             - --on-broker-down=refuse
             - --send-proxy-protocol=v2
-            - --local-user=guest
             - --limits-file=/limits/limits
             - --reload-interval=10s
             - --state-dir=/state

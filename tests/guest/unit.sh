@@ -173,6 +173,13 @@ scene_the_last_message_before_a_reboot_reaches_rabbitmq() {
     quote $page listeners.tcp >/etc/rabbitmq/rabbitmq.conf
     as_operator "$(quote $page 'enable --now' | sed s/mosquitto/rabbitmq-server/)"
     eventually follow $page 'sizegate verify'
+
+    # The guide's flags must refuse a remote guest. The local guest below must get in.
+    ip address add 192.0.2.1/32 dev lo
+    prints ACCESS_REFUSED python3 -c \
+        'import pika; pika.BlockingConnection(pika.ConnectionParameters("192.0.2.1", 5672, stack_timeout=60))'
+    eventually prints 'login refused .*--all-clients-local' log
+
     send_at_shutdown rabbitmq-server <<'END'
 import pathlib, pika
 with pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", 5672, stack_timeout=60)) as connection:

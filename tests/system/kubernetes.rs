@@ -96,9 +96,21 @@ fn the_manifests_for_mosquitto_and_the_component_limit_each_port() {
     let built = run(deploy_tool("kubectl").args(["kustomize", &site]));
     fs::write(&component, built).unwrap();
     let cases: [(&str, &[&str], &[&str]); 5] = [
-        ("mosquitto-sidecar.yaml", &["mqtt 1883", "ws 8083"], &[]),
-        ("mosquitto-classic-sidecar.yaml", &["mqtt 1883"], &[]),
-        ("mosquitto-redirect.yaml", &["mqtt 1883"], &[]),
+        (
+            "mosquitto-sidecar.yaml",
+            &["mqtt 1883 secret", "ws 8083 secret"],
+            &["mqtt 1883", "mqtt 1883 wrong", "ws 8083"],
+        ),
+        (
+            "mosquitto-classic-sidecar.yaml",
+            &["mqtt 1883 secret"],
+            &["mqtt 1883", "mqtt 1883 wrong"],
+        ),
+        (
+            "mosquitto-redirect.yaml",
+            &["mqtt 1883 secret"],
+            &["mqtt 1883", "mqtt 1883 wrong"],
+        ),
         (
             "mosquitto-tls.yaml",
             &["mqtts 8883 alice.crt"],

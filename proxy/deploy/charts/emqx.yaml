@@ -4,8 +4,8 @@
 # This file covers port 1883. additions/emqx-ports.yaml covers or closes 8883, 8083 and 8084.
 emqxConfig:
   EMQX_LISTENERS__TCP__DEFAULT__BIND: 127.0.0.1:1883
-  # Keep this setting and --send-proxy-protocol below. Without them, all clients come from 127.0.0.1,
-  # to which EMQX's default acl.conf permits every topic.
+  # Keep this setting and --send-proxy-protocol below. Without them, EMQX sees one address for all clients,
+  # so its rules and bans for addresses cannot tell them apart.
   EMQX_LISTENERS__TCP__DEFAULT__PROXY_PROTOCOL: "true"
 initContainers:
   - name: sizegate

@@ -19,8 +19,6 @@ initContainers:
       - --listen=[::]:5672
       - --upstream=amqp://127.0.0.1:5673
       - --on-broker-down=refuse
-      # Remove this flag if your clients log in as guest or without a name, because it locks them out.
-      - --local-user=guest
       - --admin=[::]:9090
       - --limits-file=/limits/limits
       # If a load balancer already sends PROXY headers, also name it in --proxy-protocol-from.

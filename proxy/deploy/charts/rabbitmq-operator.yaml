@@ -26,8 +26,6 @@ spec:
                   - --upstream=amqp://127.0.0.1:5673
                   # The operator's readiness probe connects to sizegate's port, and relies on this flag.
                   - --on-broker-down=refuse
-                  # Remove this flag if your clients log in as guest or without a name, because it locks them out.
-                  - --local-user=guest
                   - --admin=[::]:9090
                   - --limits-file=/limits/limits
                   # If a load balancer already sends PROXY headers, also name it in --proxy-protocol-from.

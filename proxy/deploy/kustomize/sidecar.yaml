@@ -13,9 +13,8 @@ spec:
           image: registry.example/sizegate:0.1.14
           restartPolicy: Always
           args:
-            # The port that clients use, and the broker's new port. For RabbitMQ, write 5672 and 5673,
-            # and add --local-user=guest. Repeat both flags for each further listener of the broker,
-            # such as that of RabbitMQ's MQTT plugin.
+            # The port that clients use, and the broker's new port. For RabbitMQ, write 5672 and 5673.
+            # Repeat both flags for each further listener of the broker, such as that of RabbitMQ's MQTT plugin.
             - --listen=[::]:1883
             - --upstream=127.0.0.1:1884
             # While the broker is away, clients fail over to another pod as they would directly.

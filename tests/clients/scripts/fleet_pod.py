@@ -12,6 +12,8 @@ from concurrent.futures import ThreadPoolExecutor
 DEVICES = 2_500
 # More than the sockets of a device take, and no more than the broker can hold for each.
 FIRMWARE = b"\x30\xff\xff\x03\0\x0afirmware/a".ljust(4 + 0xFFFF, b"f")
+# MQTT 3.1.1 without a client id, as the user "camera" with the password "secret".
+LOGIN = b"\x10\x1c\0\x04MQTT\x04\xc2\0\0\0\0\0\x06camera\0\x06secret"
 STALL_SECONDS = 30
 READERS = 100
 host, port, fits = sys.argv[1], int(sys.argv[2]), sys.argv[3] == "fits"
@@ -27,7 +29,7 @@ def connect(packets: bytes, answers: int, seconds: float) -> socket.socket:
     peer.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4_096)
     peer.settimeout(seconds)
     peer.connect((host, port))
-    peer.sendall(b"\x10\x0c\0\x04MQTT\x04\x02\0\0\0\0" + packets)
+    peer.sendall(LOGIN + packets)
     if len(read(peer, 4 + answers)) < 4 + answers:
         raise ConnectionAbortedError("the login has failed")
     peer.settimeout(300)

@@ -30,6 +30,7 @@ class Client(mqtt.Client):
         self.on_publish = lambda _client, _data, _id, reason, _properties: self.answers.append(str(reason))
         self.on_subscribe = lambda _client, _data, _id, reasons, _properties: self.answers.append(str(reasons[0]))
         self.on_message = lambda _client, _data, message: self.received.append(message.payload == FIRMWARE)
+        self.username_pw_set("camera", "secret")
         self.connect_timeout = 30
         self.connect(sys.argv[1], int(sys.argv[2]), keepalive=1200)
         # Otherwise the client's kernel would take the backlog.

@@ -25,10 +25,11 @@ from recipe_clients import POD, outcome
 
 TESTS = Path(__file__).parents[2]
 HERE = Path.cwd()
-# The files of each secret and ConfigMap that a recipe asks for, and the certificates that they contain.
+# The files of each secret and ConfigMap that a recipe asks for, and the files that they contain.
 SERVER = {"tls.crt": ["server.crt"], "tls.key": ["server.key"], "ca.crt": ["ca.crt"]}
 SOURCES = {
     "sizegate": {"limits": ["limits"]},
+    "mosquitto-passwords": {"passwords": ["passwords"]},
     "mosquitto-tls": SERVER,
     "rabbitmq-ca": {"ca.crt": ["ca.crt"]},
     "sizegate-issuer": {"tls.crt": ["issuer.crt"], "tls.key": ["issuer.key"]},
@@ -60,7 +61,7 @@ def mounted(recipe, container, text):
             folder.chmod(0o777)
         for name, parts in volumes.get(mount["name"], {}).items():
             (folder / name).write_text("".join(Path(part).read_text() for part in parts))
-        text = re.sub(f"(?m)(= ?){mount['mountPath']}(?=/|$)", rf"\1{folder}", text)
+        text = re.sub(f"(?m)(= ?|_file ){mount['mountPath']}(?=/|$)", rf"\1{folder}", text)
     return text
 
 
@@ -79,7 +80,10 @@ def rabbitmq(recipe, site):
 
 
 def mosquitto(recipe, _site):
-    return mosquitto_with(recipe.text("mosquitto.conf"))
+    subprocess.run(["mosquitto_passwd", "-c", "-b", "passwords", "alice", "secret"], capture_output=True, check=True)
+    [broker] = [it for it in snippets.find(recipe.documents, "containers") if it["name"] == "mosquitto"]
+    secrets = [it for it in broker["volumeMounts"] if it["name"] == "passwords"]
+    return mosquitto_with(mounted(recipe, {"volumeMounts": secrets}, recipe.text("mosquitto.conf")))
 
 
 def mosquitto_with(lines):

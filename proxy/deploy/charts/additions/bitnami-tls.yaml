@@ -15,7 +15,7 @@ sizegate:
     - --tls-key=/tls/server_key.pem
     # The chart demands client certificates, and now only this flag checks them. With failIfNoPeerCert: false,
     # add --tls-client-auth=optional. With sslOptionsVerify: verify_none, remove the flag.
-    - --tls-client-ca=/tls/ca_certificate.pem
+    - --tls-client-ca=[::]:5671=/tls/ca_certificate.pem
   volumeMounts:
     # The chart creates this volume.
     - {name: certs, mountPath: /tls, readOnly: true}

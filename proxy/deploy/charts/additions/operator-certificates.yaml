@@ -29,7 +29,3 @@ sizegate:
 volumes:
   - {name: sizegate-issuer, secret: {secretName: sizegate-issuer}}
   - {name: sizegate-trust, configMap: {name: sizegate-trust}}
-# With mqtt.ssl_cert_login, remove this flag, because it refuses logins without a name.
-# First make sure that `rabbitmqctl list_users` shows no guest. The operator creates none.
-remove:
-  - --local-user=guest
