@@ -66,12 +66,13 @@ pub mod internal {
     pub use crate::contract::event::*;
     pub use crate::contract::hints::{Escalation, Hints, MissedAnswer, Remedy};
     pub use crate::contract::info::*;
+    pub use crate::contract::login::{BrokerView, GuestLogins};
     pub use crate::contract::pacing::QuotaNames;
     pub use crate::contract::recorder::{ControlExcess, Observer, Recorder, TableGrowth};
     pub use crate::contract::relay_gate::RelayGate;
     pub use crate::contract::shutdown::*;
     pub use crate::flags::GateFlags;
-    pub use crate::guard::token::find_signature;
+    pub use crate::guard::token::{find_signature, masked_name};
     pub use crate::policy::internal::*;
     pub use crate::protocols::list::*;
     pub use crate::protocols::opaque::deniable;

@@ -4,10 +4,10 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 
-use crate::settings::cli::{Flags, OnBrokerDown};
+use crate::settings::cli::{Flags, ListenAddress, OnBrokerDown};
 use crate::settings::config::{Destination, ListenerConfig};
 use crate::sockets::listen::{
-    self, ClosablePort, ListenerSettings, PortSharing, PortState, Redirect,
+    self, ClosablePort, Families, ListenerSettings, PortSharing, PortState, Redirect,
 };
 use crate::sockets::upstream::{OwnConnections, Route};
 
@@ -79,18 +79,27 @@ impl ClientPorts {
 
 impl BoundPort {
     fn new(flags: &Flags, listener: &ListenerConfig) -> io::Result<Self> {
-        let threads = flags.threads;
+        let (address, threads) = (listener.listen.address, flags.threads);
+        let has_port_for_ipv4 =
+            |it: &ListenAddress| it.address.is_ipv4() && it.address.port() == address.port();
+        let families = match address.is_ipv6()
+            && address.port() != 0
+            && flags.listen.iter().any(has_port_for_ipv4)
+        {
+            true => Families::OnlyIpv6,
+            false => Families::Default,
+        };
         if flags.on_broker_down == OnBrokerDown::Refuse
             && listener.destination != Destination::Original
         {
-            let port = ClosablePort::bind(listener.listen.address, threads)?;
+            let port = ClosablePort::bind(address, families, threads)?;
             return Ok(Self {
                 address: port.address(),
                 sockets: port.share()?,
                 closable: Some(port),
             });
         }
-        let sockets = listen::bind_for_threads(listener.listen.address, threads)?;
+        let sockets = listen::bind_for_threads(address, families, threads)?;
         Ok(Self {
             address: sockets.first().expect("at least one thread").local_addr()?,
             sockets: Vec::from_iter(sockets.into_iter().map(|it| (it, PortState::default()))),

@@ -144,6 +144,7 @@ impl Sidecar {
             probes: BrokerProbes::new(ports.routes, Arc::clone(brokers), timeout),
             tls: files.tls.clone(),
             line: files.limits.as_ref().map(LimitsFile::command_line),
+            are_guests_local: flags.all_clients_local && flags.local_user.is_empty(),
             blind_upstreams: blind_to_certificates(&listeners),
             default_drain: (!has_chosen_drain).then_some(flags.drain_timeout),
         };

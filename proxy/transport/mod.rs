@@ -26,9 +26,11 @@ use tokio::net::TcpStream;
 
 pub use compat::*;
 pub(crate) use records::Records;
-pub(crate) use socket::{Socket, SocketOption, TcpStatus};
+pub(crate) use socket::{LoopbackEnds, Socket, SocketOption, TcpStatus};
 pub(crate) use system::can_choose_first_buffer;
-pub(crate) use system::{IS_LINUX, is_gvisor, use_all_local_ports};
+pub(crate) use system::{
+    IS_LINUX, bind_without_port, host_addresses, is_gvisor, use_all_local_ports,
+};
 pub(crate) use tcp::{BrokerSizes, FirstWindow};
 pub use tcp::{segment_len, tune};
 pub(crate) use tls::ClientTls;

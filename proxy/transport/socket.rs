@@ -67,15 +67,14 @@ pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin {
     /// Whether the peer's FIN or reset has arrived, even behind unread bytes.
     fn disconnect_reason(&self) -> Option<Reason>;
 
-    /// Whether the peer sees a loopback address.
-    fn is_from_loopback(&self) -> bool;
+    fn loopback_ends(&self) -> LoopbackEnds;
 
     /// The round trip to a peer so far away that the window limits its speed, and not only the cost of reading.
     /// On a slow host, even loopback takes some milliseconds.
     fn distance(&self) -> Option<Duration> {
         Some(self.status().round_trip).filter(|round_trip| match round_trip.as_micros() {
             ..300 => false,
-            300..10_000 => !self.is_from_loopback(),
+            300..10_000 => self.loopback_ends() == LoopbackEnds::default(),
             _ => true,
         })
     }
@@ -153,4 +152,11 @@ pub(crate) struct TcpStatus {
     pub(crate) data_segments: u32,
     /// The time since the peer's last bytes arrived.
     pub(crate) since_data: Duration,
+}
+
+/// Which ends of a connection have a loopback address.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct LoopbackEnds {
+    pub(crate) own: bool,
+    pub(crate) peer: bool,
 }

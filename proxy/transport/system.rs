@@ -7,14 +7,18 @@ mod calls {
     use std::cell::RefCell;
     use std::io;
     use std::mem::MaybeUninit;
+    use std::net::IpAddr;
     use std::sync::LazyLock;
     use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
     use std::time::Duration;
 
+    use nix::ifaddrs::getifaddrs;
+    use nix::net::if_::InterfaceFlags;
+    use nix::sys::socket::sockopt::IpBindAddressNoPort;
     use nix::sys::socket::{getsockopt, setsockopt};
     use rustix::event::PollFlags;
     use socket2::SockRef;
-    use tokio::net::TcpStream;
+    use tokio::net::{TcpSocket, TcpStream};
 
     use self::names::{
         BufferLock, LocalPortRange, LongTcpInfo, ReceiveLowMark, TcpInfo, WindowClamp,
@@ -44,6 +48,23 @@ mod calls {
         if *CAN_UNLOCK && socket.set_recv_buffer_size(size / 2).is_ok() {
             let _ = setsockopt(&**socket, BufferLock, &0);
         }
+    }
+
+    /// Sets the source address. The port is left to `connect`, because a bound port serves no other destination.
+    pub(crate) fn bind_without_port(socket: &TcpSocket, ip: IpAddr) -> io::Result<()> {
+        let _ = setsockopt(socket, IpBindAddressNoPort, &true);
+        socket.bind((ip, 0).into())
+    }
+
+    /// The addresses of the interfaces that are up.
+    pub(crate) fn host_addresses() -> Vec<IpAddr> {
+        let interfaces = getifaddrs().into_iter().flatten();
+        let are_up = interfaces.filter(|it| it.flags.contains(InterfaceFlags::IFF_UP));
+        Vec::from_iter(are_up.filter_map(|interface| {
+            let address = interface.address?;
+            let v4 = address.as_sockaddr_in().map(|it| it.ip().into());
+            v4.or_else(|| Some(address.as_sockaddr_in6()?.ip().into()))
+        }))
     }
 
     /// Lets `connect` choose among even and odd ports alike. Otherwise Linux tries all even ones first, which takes
@@ -335,6 +356,17 @@ mod calls {
     }
 
     pub(crate) fn begin_with_receive_size(_: &SockRef<'_>, _: usize) {}
+
+    pub(crate) fn bind_without_port(
+        socket: &tokio::net::TcpSocket,
+        ip: std::net::IpAddr,
+    ) -> io::Result<()> {
+        socket.bind((ip, 0).into())
+    }
+
+    pub(crate) fn host_addresses() -> Vec<std::net::IpAddr> {
+        Vec::new()
+    }
 
     pub(crate) fn use_all_local_ports(_: &SockRef<'_>) {}
 

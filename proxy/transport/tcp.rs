@@ -14,7 +14,7 @@ use tokio::io::{Interest, ReadBuf};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 use super::pipes::SplicePipe;
-use super::{Duplex, Records, Socket, SocketOption, SocketStream, TcpStatus, system};
+use super::{Duplex, LoopbackEnds, Records, Socket, SocketOption, SocketStream, TcpStatus, system};
 
 impl Socket for SocketStream {
     type Pipe = SplicePipe;
@@ -120,10 +120,13 @@ impl Socket for SocketStream {
         }
     }
 
-    fn is_from_loopback(&self) -> bool {
-        self.socket()
-            .local_addr()
-            .is_ok_and(|it| it.ip().to_canonical().is_loopback())
+    fn loopback_ends(&self) -> LoopbackEnds {
+        let is_loopback =
+            |end: io::Result<SocketAddr>| end.is_ok_and(|it| it.ip().to_canonical().is_loopback());
+        LoopbackEnds {
+            own: is_loopback(self.socket().local_addr()),
+            peer: is_loopback(self.socket().peer_addr()),
+        }
     }
 
     fn status(&self) -> TcpStatus {

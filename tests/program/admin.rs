@@ -172,3 +172,24 @@ fn next_with_data(broker: &FakeBroker) -> Peer {
         .find(|peer| matches!(peer.socket().peek(&mut [0]), Ok(1)))
         .unwrap()
 }
+
+#[test]
+fn a_port_on_loopback_serves_its_metrics_under_no_foreign_name() {
+    use std::io::{Read, Write};
+
+    let broker = FakeBroker::start();
+    for (admin, path, host, status) in [
+        ("127.0.0.1:0", "/metrics", "rebound.example:9090", "403"),
+        ("127.0.0.1:0", "/metrics", "localhost:9090", "200"),
+        ("127.0.0.1:0", "/livez", "rebound.example", "200"),
+        ("0.0.0.0:0", "/metrics", "broker.example:9090", "200"),
+    ] {
+        let sidecar = Sidecar::start(broker.address, &["--admin", admin]);
+        let port = sidecar.admin().port();
+        let mut stream = std::net::TcpStream::connect(("127.0.0.1", port)).unwrap();
+        write!(stream, "GET {path} HTTP/1.1\r\nHost: {host}\r\n\r\n").unwrap();
+        let mut answer = String::new();
+        stream.read_to_string(&mut answer).unwrap();
+        assert_eq!(answer.split(' ').nth(1), Some(status), "{admin} {host}");
+    }
+}

@@ -1,9 +1,7 @@
-//! `--local-user`, and the warning without it. A PROXY header makes a client remote.
+//! Local users, and names that are secrets. A PROXY header makes a client remote.
 
-use serde_json::Value;
-
-use crate::support::mqtt::{Connect, Version};
-use crate::support::{FakeBroker, Peer, Sidecar, field, program};
+use crate::support::mqtt::{Connect, Version, packet, sized_publish};
+use crate::support::{Conversation, FakeBroker, Peer, Sidecar, field, pass};
 
 const PROXIES: &str = "--proxy-protocol-from=127.0.0.1/32";
 const REMOTE: &str = "192.0.2.7";
@@ -16,92 +14,72 @@ fn client(sidecar: &Sidecar, from: &str) -> Peer {
 
 #[test]
 #[cfg(target_os = "linux")]
-fn a_remote_guest_is_a_warning_and_a_problem() {
+fn verify_fails_while_all_clients_are_local() {
+    use crate::verify::{checks, expect, printed};
+
     let broker = FakeBroker::start();
-    let mut connect = Connect::new(Version::V311, "c");
-    connect.user = Some("guest");
-    let sidecar = Sidecar::start(broker.address, &[PROXIES]);
-    for from in ["127.0.0.1", REMOTE, REMOTE] {
-        let mut client = client(&sidecar, from);
-        client.send(connect.encode());
-        let mut broker = broker.accept();
-        broker.expect(connect.encode(), "CONNECT");
-        broker.send(Version::V311.connack());
-        client.expect(Version::V311.connack(), "CONNACK");
+    let sidecar = Sidecar::start(broker.address, &["--all-clients-local"]);
+    expect(&sidecar, "logins", "fail");
+    let accepted = printed(&sidecar, &["verify", "--allow-guest"]);
+    assert!(
+        accepted.contains("--allow-guest accepts that"),
+        "{accepted}"
+    );
+    for flags in [&["--all-clients-local", "--local-user=guest"][..], &[]] {
+        assert_eq!(checks(&Sidecar::start(broker.address, flags), "logins"), "");
     }
-    sidecar.nth_line("connection closed", 3);
-    let mut warnings = sidecar.log_lines();
-    warnings.retain(|line| field(line, "message") == "remote guest accepted");
-    assert_eq!(warnings.len(), 1);
-    assert!(field(&warnings[0], "peer").starts_with(REMOTE));
-    let [json, text] = ["--json", "--once"].map(|flag| {
-        let output = program()
-            .args(["top", flag, &sidecar.listen().to_string()])
-            .output();
-        String::from_utf8(output.unwrap().stdout).unwrap()
-    });
-    let report: Value = serde_json::from_str(&json).unwrap();
-    assert_eq!(report["remote_guest"]["logins"], 2);
-    assert!(text.contains("PROBLEMS: remote guest accepted"), "{text}");
-    crate::verify::expect(&sidecar, "logins", "fail");
 }
 
 #[test]
 #[cfg(target_os = "linux")]
-fn a_remote_client_without_a_name_fails_only_once_the_broker_is_known_as_rabbitmq() {
-    use crate::support::amqp091::{long, method, short};
-    use crate::support::{From, greeting, pass};
-    use crate::verify::{checks, expect, printed};
-
+fn a_token_in_place_of_a_user_name_is_matched_but_not_shown() {
+    const TOKEN: &str = "A1b2C3d4E5f6G7h8I9j0";
     let broker = FakeBroker::start();
-    let sidecar = Sidecar::start(broker.address, &[PROXIES]);
-    let play = |from, steps: &[(From, Vec<u8>)]| {
-        let mut client = client(&sidecar, from);
-        client.send(&steps[0].1);
-        let mut broker = broker.accept();
-        broker.expect(&steps[0].1, "the first bytes");
-        for (sender, bytes) in &steps[1..] {
-            match sender {
-                From::Client => pass(&mut client, &mut broker, bytes, "a request"),
-                From::Broker => pass(&mut broker, &mut client, bytes, "an answer"),
-            }
-        }
+    let limit = format!("--limit=user:*{}=100", &TOKEN[10..]);
+    let sidecar = Sidecar::start(broker.address, &[&limit]);
+    let connect = Connect {
+        user: Some(TOKEN),
+        ..Connect::new(Version::V311, TOKEN)
     };
-    for (from, user, code, is_recorded) in [
-        ("127.0.0.1", None, 0, false),
-        (REMOTE, Some("alice"), 0, false),
-        (REMOTE, None, 5, false),
-        (REMOTE, None, 0, true),
-    ] {
-        let connect = Connect {
-            user,
-            ..Connect::new(Version::V311, "c")
-        };
-        play(
-            from,
-            &[
-                (From::Client, connect.encode()),
-                (From::Broker, vec![0x20, 2, 0, code]),
-            ],
-        );
-        assert_eq!(checks(&sidecar, "logins").contains(REMOTE), is_recorded);
-    }
-    assert!(printed(&sidecar, &["top", "--once"]).contains("PROBLEMS: broker refused login\n"));
-    for (product, status) in [("LavinMQ", "unknown"), ("RabbitMQ", "fail")] {
-        let table = long(&[short("product"), vec![b'S'], long(product.as_bytes())].concat());
-        let mut steps = greeting("amqp091");
-        steps[1].1 = method(
-            0,
-            (10, 10),
-            &[&[0, 9], &table, &long(b"PLAIN"), &long(b"en_US")],
-        );
-        play(REMOTE, &steps);
-        expect(&sidecar, "logins", status);
-        let accepted = printed(&sidecar, &["verify", "--allow-guest"]);
-        assert!(
-            accepted.contains("--allow-guest accepts that"),
-            "{accepted}"
-        );
+    let mut client = Peer::connect(sidecar.listen());
+    client.send(connect.encode());
+    let mut broker = broker.accept();
+    broker.expect(connect.encode(), "CONNECT");
+    pass(&mut broker, &mut client, Version::V311.connack(), "CONNACK");
+    client.send(packet(0x30, &[&b"\0\x01t"[..], &[0; 200]].concat()));
+
+    let refusal = sidecar.log_line(|line| field(line, "rule").contains("user:"));
+    assert!(
+        field(&refusal, "user").starts_with("A1b2\u{2026}"),
+        "{refusal}"
+    );
+    let top = crate::verify::printed(&sidecar, &["top", "--json"]);
+    let log = format!("{:?}", sidecar.log_lines());
+    assert!(top.contains("A1b2") && !top.contains(TOKEN) && !log.contains(TOKEN));
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn plan_judges_a_device_whose_token_it_does_not_know() {
+    const TOKEN: &str = "A1b2C3d4E5f6G7h8I9j0";
+    let conversation = Conversation::start(&["--max-message-size=1Mi"]);
+    let connect = Connect {
+        user: Some(TOKEN),
+        ..Connect::new(Version::V5, "c")
+    };
+    let (mut client, mut broker) = conversation.client_with(&connect);
+    let message = sized_publish(Version::V5, 0, "t", 5_000);
+    pass(&mut client, &mut broker, &message, "a message");
+    drop((client, broker));
+    conversation.sidecar.nth_line("connection closed", 1);
+
+    let file = tempfile::NamedTempFile::new().unwrap();
+    for (user, verdict) in [(TOKEN, "refused"), ("*I9j0", "unknown")] {
+        std::fs::write(&file, format!("--limit user:{user}=1000\n")).unwrap();
+        let words = ["plan", "--json", file.path().to_str().unwrap()];
+        let printed = crate::verify::printed(&conversation.sidecar, &words);
+        let forecast = serde_json::from_str(&printed).unwrap();
+        assert_eq!(field(&forecast, "verdict"), verdict, "{user}");
     }
 }
 

@@ -62,6 +62,7 @@ fn no_output_shows_the_signature_of_a_token_in_a_name() {
             Conversation::start(&["--max-message-size=1Mi", "--dry-run", "--log-level=trace"]);
         let connect = Connect {
             user: Some(&name),
+            password: Some("unused"),
             ..Connect::new(Version::V5, &name)
         };
         let (mut client, mut broker) = conversation.client_with(&connect);

@@ -49,6 +49,7 @@ impl Unread {
             let name = format!("{number:0250}");
             let mut connect = Connect::new(Version::V5, &name);
             connect.user = Some(&name);
+            connect.password = Some("unused");
             let mut client = Peer::connect(field(&listening, "listen").parse().unwrap());
             client.send(connect.encode());
             let mut broker = broker.accept();

@@ -310,7 +310,7 @@ fn an_upstream_that_cannot_tell_certificates_apart_is_a_note() {
             "--listen",
             "tls://127.0.0.1:0",
             "--listen",
-            "127.0.0.1:0",
+            "tcp://127.0.0.1:0",
             further,
         ];
         let files = certificates.flags(&[

@@ -28,7 +28,15 @@ impl Sidecar {
     /// Starts it in front of this broker, on free ports and with these flags.
     pub fn start(upstream: SocketAddr, flags: &[&str]) -> Self {
         let upstream = upstream.to_string();
-        Self::start_by(program(), &[&["--upstream", &upstream], flags].concat())
+        // Listeners that differ in their client certificates share an upstream only if it is repeated.
+        let has_own = flags
+            .iter()
+            .any(|it| it.starts_with("--upstream=") || *it == "--upstream");
+        let listeners = flags.iter().filter(|it| **it == "--listen").count();
+        let is_repeated = flags.contains(&"--tls-client-ca") && !has_own;
+        let upstreams =
+            ["--upstream", &upstream].repeat(if is_repeated { listeners.max(1) } else { 1 });
+        Self::start_by(program(), &[&upstreams, flags].concat())
     }
 
     /// Starts it with a command that runs the program.

@@ -140,8 +140,15 @@ fn paho_is_told_no_success_for_a_message_that_it_repeats_after_a_break() {
 /// RabbitMQ knows no PUBREL. MQTT 3 has no refusal, so the large message seems to succeed.
 #[test]
 fn paho_goes_on_at_rabbitmq_after_a_break_in_a_refused_message_of_qos_2() {
-    for release in [Release::V3, Release::V4] {
-        let sidecar = Sidecar::start(RabbitMq::shared(release).mqtt, &LIMIT);
+    let port = crate::support::free_port();
+    let lines = format!("mqtt.listeners.tcp.1 = 127.0.0.1:{port}\n");
+    let _new = RabbitMq::start_with(Release::V4, None, &["rabbitmq_mqtt"], &lines);
+    for broker in [
+        RabbitMq::shared(Release::V3).mqtt,
+        ([127, 0, 0, 1], port).into(),
+    ] {
+        crate::support::wait_for("MQTT", || std::net::TcpStream::connect(broker).ok());
+        let sidecar = Sidecar::start(broker, &LIMIT);
         let valve = Valve::start(sidecar.listen());
         valve.break_after(100_000);
         let port = valve.address.port().to_string();

@@ -1,4 +1,4 @@
-//! `--local-user` in front of RabbitMQ. A PROXY header makes a client remote.
+//! Remote guests in front of RabbitMQ. A PROXY header makes a client remote.
 
 use std::fs;
 use std::net::{SocketAddr, TcpStream};
@@ -54,7 +54,14 @@ fn is_accepted(client: &mut Peer, login: Login) -> bool {
             sasl_init(&mut init, mechanism, Some(message), None);
             client.send(init);
             let outcome = amqp10::Frame::read_until(client, 0x44);
-            return !outcome.contains(&[0x50, 1]);
+            if outcome.contains(&[0x50, 1]) {
+                return false;
+            }
+            let open = amqp10::open("c", 65_536);
+            client.send([amqp10::HEADER, &open, &amqp10::begin(None)].concat());
+            client.expect(amqp10::HEADER, "the header");
+            amqp10::Frame::read(client);
+            return !amqp10::Frame::read(client).contains(b"unauthorized-access");
         }
         Login::Sasl(header, mechanism, message) => {
             client.send(header);
@@ -105,19 +112,22 @@ fn a_default_rabbitmq_accepts_its_guest_only_from_loopback() {
         (v4.address, &amqp[1..]),
     ];
     for (broker, logins) in brokers {
-        let sidecar = Sidecar::start(broker, &[PROXIES, "--local-user=guest"]);
-        for &login in logins {
-            assert!(
-                is_accepted(&mut client(&sidecar, "127.0.0.1"), login),
-                "{login:?}"
-            );
-            assert!(
-                !is_accepted(&mut client(&sidecar, REMOTE), login),
-                "{login:?}"
-            );
+        for (flag, admits_remote) in [
+            ("--max-message-size=1Mi", false),
+            ("--local-user=guest", false),
+            ("--all-clients-local", true),
+        ] {
+            let sidecar = Sidecar::start(broker, &[PROXIES, flag]);
+            for &login in logins {
+                let admits = |from| is_accepted(&mut client(&sidecar, from), login);
+                assert!(admits("127.0.0.1"), "{flag} {login:?}");
+                assert_eq!(admits(REMOTE), admits_remote, "{flag} {login:?}");
+            }
+            if flag == "--local-user=guest" {
+                let line = sidecar.nth_line("login refused", logins.len());
+                assert_eq!(field(&line, "rule"), "--local-user");
+            }
         }
-        let line = sidecar.nth_line("login refused", logins.len());
-        assert_eq!(field(&line, "rule"), "--local-user");
     }
 }
 

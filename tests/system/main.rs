@@ -43,6 +43,7 @@ mod proxy_header;
 mod quick_start;
 mod rates;
 mod real;
+mod remote_clients;
 mod restarts;
 mod returned_jobs;
 mod small_devices;

@@ -58,15 +58,11 @@ fn a_guest_is_local_only_if_it_has_dialled_a_loopback_address() {
             expect_accepted(dial(BROKER), "alice", &broker);
             assert!(field(&sidecar.nth_line("login refused", 1), "peer").starts_with("127.0.0.6"));
         }
-        let sidecar = Sidecar::start(broker.address, &["--listen", ":1883"]);
+        let _sidecar = Sidecar::start(broker.address, &["--listen", ":1883"]);
         expect_accepted(dial([127, 0, 0, 1].into()), "guest", &broker);
-        let remote = dial(BROKER);
-        let peer = remote.local_addr().to_string();
-        expect_accepted(remote, "guest", &broker);
-        assert_eq!(
-            field(&sidecar.nth_line("remote guest accepted", 1), "peer"),
-            peer
-        );
+        let mut remote = dial(BROKER);
+        remote.send(login("guest"));
+        assert_eq!(broker.accept().socket().peer_addr().unwrap().ip(), BROKER);
     });
 }
 

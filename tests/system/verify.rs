@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::support::network::isolated;
 use crate::support::{
-    Driver, Mosquitto, Peer, RabbitMq, Release, Running, Sidecar, field, mqtt, program, wait_for,
+    Driver, Mosquitto, RabbitMq, Release, Running, Sidecar, field, program, wait_for,
 };
 
 #[test]
@@ -180,46 +180,6 @@ fn a_rule_above_rabbitmqs_max_message_size_is_a_finding_in_both_protocols() {
 }
 
 #[test]
-fn a_remote_guest_is_a_finding_at_rabbitmq_but_not_at_mosquitto() {
-    isolated(|| {
-        let log_in = || {
-            let sidecar = sidecar(&format!("{FITTING} --proxy-protocol-from 127.0.0.1/32"));
-            let mut client = Peer::connect(LISTENER.parse().unwrap());
-            client.send("PROXY TCP4 192.0.2.7 192.0.2.1 1000 1883\r\n");
-            client.send(mqtt::packet(
-                0x10,
-                b"\0\x04MQTT\x04\xC2\0\0\0\x01c\0\x05guest\0\x05guest",
-            ));
-            sidecar.nth_line("remote guest accepted", 1);
-            sidecar
-        };
-        let verify_without_name = |flags| {
-            let _sidecar = sidecar(&format!("{FITTING} --proxy-protocol-from 127.0.0.1/32"));
-            let mut client = Peer::connect(LISTENER.parse().unwrap());
-            client.send("PROXY TCP4 192.0.2.7 192.0.2.1 1000 1883\r\n");
-            client.send(mqtt::Connect::new(mqtt::Version::V311, "c").encode());
-            client.expect(mqtt::Version::V311.connack(), "CONNACK");
-            verify(flags)
-        };
-        let broker = mosquitto(LOCAL);
-        verify_without_name("").passes_with("logins", "ok");
-        let site = (broker, log_in());
-        verify("").passes_with("logins", "note");
-        drop(site);
-
-        let lines = "mqtt.listeners.tcp.moved = 127.0.0.1:1884\ndistribution.listener.interface = 127.0.0.1\n";
-        let _broker = RabbitMq::start_with(Release::V4, None, &["rabbitmq_mqtt"], lines);
-        wait_for("the listener", || TcpStream::connect(UPSTREAM).ok());
-        let _of_the_same_user = Mosquitto::start("user root");
-        verify_without_name("").finds(&[("logins", "without a user name")]);
-        verify_without_name("--allow-guest").passes_with("logins", "note");
-        let _sidecar = log_in();
-        verify("").finds(&[("logins", "remote guest")]);
-        verify("--allow-guest").passes_with("logins", "note");
-    });
-}
-
-#[test]
 fn a_mixed_site_follows_its_suggestion_without_a_failure_or_a_problem() {
     isolated(|| {
         let lines = "mqtt.listeners.tcp.moved = 127.0.0.1:1884\nmqtt.max_packet_size_authenticated = 262144\n\
@@ -370,7 +330,6 @@ fn publish(user: &str, size: usize) {
     Running::start("mosquitto_pub", &Vec::from_iter(arguments.split(' '))).finish();
 }
 
-const LISTENER: &str = "127.0.0.1:1883";
 const UPSTREAM: &str = "127.0.0.1:1884";
 const LOCAL: &str = "listener 1884 127.0.0.1";
 

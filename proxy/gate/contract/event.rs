@@ -1,6 +1,6 @@
 //! The rare events that the relay and a gate report to each other.
 
-use super::{Ending, LoginOutcome, Side};
+use super::{Ending, GuestLogins, LoginOutcome, Side};
 
 /// What only the relay can see.
 #[derive(Clone, Copy, Debug)]
@@ -37,9 +37,8 @@ pub enum GateEvent {
 pub struct LoginReport {
     /// Whether it was accepted.
     pub outcome: LoginOutcome,
-    /// Whether the client uses MQTT without a user name, and presents no certificate to the broker. RabbitMQ logs it in
-    /// as `guest`.
-    pub is_nameless: bool,
+    /// The form of the login, if it may be that of `guest` and the broker could tell that the client is remote.
+    pub remote_guest: Option<GuestLogins>,
     /// Whether the broker has called itself RabbitMQ. It can do so only in AMQP.
     pub has_met_rabbitmq: bool,
 }

@@ -2,15 +2,19 @@
 
 use std::time::Duration;
 
-use super::{Ceiling, PeerClose, Phase, Standing};
+use super::{BrokerView, Ceiling, PeerClose, Phase, Standing};
 
 /// What the sockets have shown before the first step.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SocketFacts {
     /// Whether the broker is reached without TLS, so that even with an issuer it does not see the client's certificate.
     pub is_broker_plain: bool,
+    /// The same for all clients of one broker.
+    pub broker_key: u64,
     /// Whether `--local-user` applies to the client, even if it has a loopback address.
     pub is_remote: bool,
+    /// What the broker sees of the client's connection. [`RelayGate::admits_at`](super::RelayGate::admits_at) renews it.
+    pub broker_view: BrokerView,
     /// Whether the client has paused between connecting and its first bytes, as some libraries do.
     pub has_client_paused: bool,
 }

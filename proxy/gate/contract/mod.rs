@@ -10,7 +10,7 @@ mod ceiling;
 pub(crate) mod event;
 pub(crate) mod hints;
 pub(crate) mod info;
-mod login;
+pub(crate) mod login;
 mod meter;
 pub(crate) mod pacing;
 pub(crate) mod recorder;
@@ -24,6 +24,7 @@ pub(crate) use event::{BrokerLimit, GateEvent, LimitSign, LoginReport, Notice, R
 pub(crate) use hints::{Escalation, Hints, MissedAnswer, Remedy};
 pub(crate) use info::{Credentials, DropFacts, GateInfo, SocketFacts};
 #[doc(hidden)]
+pub(crate) use login::{BrokerView, GuestLogins};
 pub use login::{LoginOutcome, LoginRefusal};
 pub use meter::{Histogram, Meter, NotAccepted, OwnChanges, OwnMetric, OwnMetricKind, Refusal};
 pub(crate) use pacing::QuotaNames;

@@ -49,6 +49,12 @@ pub trait RelayGate: Send {
     /// Learns of something that only the relay can see.
     fn handle_event(&mut self, _event: RelayEvent) {}
 
+    /// Learns how the broker sees a remote client, before that broker is sent anything. Returns false if the login is
+    /// refused for that, and must be withdrawn.
+    fn admits_at(&mut self, _view: super::BrokerView) -> bool {
+        true
+    }
+
     /// Removes and returns the oldest event.
     fn poll_event(&mut self) -> Option<GateEvent> {
         None

@@ -182,7 +182,8 @@ impl Guard {
             return Ok(());
         }
         self.check_unreadable(from)?;
-        let may_hide_login = self.checks_login() && !self.handshake.is_accepted();
+        let may_hide_login =
+            (self.checks_login() || self.may_hide_guest()) && !self.handshake.is_accepted();
         if self.settings.policy.only_observes() && !may_hide_login {
             return Ok(());
         }

@@ -1,16 +1,15 @@
 //! The login of a client, and `--local-user`.
 //!
-//! A broker sees all clients of sizegate as local, so sizegate refuses local users to remote clients. A
-//! login of such a client is forwarded only if every name that a broker could read in it is known and
-//! allowed. Passwords are never kept.
+//! With that flag, the login of a remote client is forwarded only if every name that a broker could read in it is
+//! known and allowed. Without it, only the rules of `guest` apply. Passwords are never kept.
 
 use parsers::amqp10::{Mechanism, authorization_identity, identity};
 use parsers::amqp091::Table;
 
+use super::guest::GuestSign;
 use super::token::{self, Token};
 use super::{Breach, Guard};
-use crate::contract::{LoginOutcome, LoginRefusal, Side};
-use crate::policy::AddressSyntax;
+use crate::contract::{GuestLogins, LoginOutcome, LoginRefusal, Side};
 
 /// The names in a login.
 #[derive(Debug)]
@@ -36,7 +35,9 @@ pub(super) enum LoginKind {
     /// The broker finds the user in the certificate of its own peer, which names the client only
     /// with an issuer.
     External,
-    /// The mechanism is unknown, or its message is malformed.
+    /// The mechanism is unknown.
+    Foreign,
+    /// The message is malformed.
     Unreadable,
 }
 
@@ -45,11 +46,7 @@ pub(super) enum LoginKind {
 pub(super) enum LoginState {
     #[default]
     Awaited,
-    Forwarded {
-        kind: LoginKind,
-        is_guest: bool,
-        lacks_user: bool,
-    },
+    Forwarded(LoginKind),
     Refused(LoginRefusal),
 }
 
@@ -117,9 +114,9 @@ impl Login {
             Mechanism::Other("XOAUTH2" | "OAUTHBEARER") => {
                 let fields = message.split(|&byte| byte == 1);
                 passwords.extend(fields.filter_map(|it| it.strip_prefix(b"auth=")));
-                LoginKind::Unreadable
+                LoginKind::Foreign
             }
-            Mechanism::Other(_) | Mechanism::MayAddSecurityLayer(_) => LoginKind::Unreadable,
+            Mechanism::Other(_) | Mechanism::MayAddSecurityLayer(_) => LoginKind::Foreign,
         };
 
         let login = Self {
@@ -192,31 +189,37 @@ impl Guard {
         let policy = &self.settings.policy;
         let subject = self.presented_subject();
         let is_by_certificate = login.kind == LoginKind::External && subject.is_some();
-        let certified = subject.into_iter().flat_map(certificate_users);
-        let is_local = login
-            .names()
-            .chain(certified)
-            .chain(
-                login
-                    .token
-                    .iter()
-                    .filter_map(|token| token.subject.as_deref()),
-            )
-            .any(|name| policy.is_local_user(name));
+        let names = || {
+            let certified = subject.into_iter().flat_map(certificate_users);
+            let of_token = login.token.iter().filter_map(|it| it.subject.as_deref());
+            login.names().chain(certified).chain(of_token)
+        };
 
-        if matches!(login.kind, LoginKind::External | LoginKind::Unreadable) && !is_by_certificate {
+        let is_readable = matches!(
+            login.kind,
+            LoginKind::Named | LoginKind::Challenged | LoginKind::Anonymous
+        );
+        if !is_readable && !is_by_certificate {
             self.refuse_remote(LoginRefusal::Unreadable)?;
-        } else if is_local {
+        } else if names().any(|name| policy.is_local_user(name)) {
             self.refuse_remote(LoginRefusal::LocalUser)?;
         } else if login.lacks_user() && !is_by_certificate {
             self.refuse_remote(LoginRefusal::NoUser)?;
         }
 
-        self.login = LoginState::Forwarded {
-            kind: login.kind,
-            is_guest: login.names().any(|name| name == GUEST),
-            lacks_user: login.lacks_user(),
+        let is_anonymous = login.kind == LoginKind::Anonymous;
+        let form = |names_guest| GuestLogins::one(names_guest, is_anonymous, subject.is_some());
+        let guest = match login.kind {
+            LoginKind::Unreadable => Some(GuestSign::Unreadable),
+            _ if names().any(|name| name == GUEST) => Some(GuestSign::Name(form(true))),
+            _ if is_readable && login.lacks_user() => Some(GuestSign::NoName(form(false))),
+            _ => None,
         };
+        // The broker may have acted on an earlier login.
+        self.guest = self.guest.or(guest);
+        self.check_guest()?;
+
+        self.login = LoginState::Forwarded(login.kind);
         self.handshake.claim();
         Ok(())
     }
@@ -232,10 +235,7 @@ impl Guard {
     /// Checks a response to a challenge. A broker could read an unexpected one as another login.
     pub(crate) fn check_response(&self) -> Result<(), Breach> {
         match self.login {
-            LoginState::Forwarded {
-                kind: LoginKind::Challenged,
-                ..
-            } => Ok(()),
+            LoginState::Forwarded(LoginKind::Challenged) => Ok(()),
             _ => self.refuse_remote(LoginRefusal::Unreadable),
         }
     }
@@ -264,44 +264,12 @@ impl Guard {
         Ok(())
     }
 
-    /// Records that the broker is RabbitMQ, which by default accepts an anonymous client as `guest`.
-    pub(crate) fn broker_is_rabbitmq(&mut self) {
-        if let LoginState::Awaited
-        | LoginState::Forwarded {
-            kind: LoginKind::Anonymous,
-            ..
-        } = self.login
-        {
-            self.login = LoginState::Forwarded {
-                kind: LoginKind::Anonymous,
-                is_guest: true,
-                lacks_user: true,
-            };
-        }
-    }
-
     /// The outcome of the login, once the broker has accepted it or sizegate has refused it.
     pub(crate) fn login_outcome(&self) -> Option<LoginOutcome> {
         match self.login {
             LoginState::Refused(why) => Some(LoginOutcome::Refused(why)),
-            _ if !self.handshake.is_accepted() => None,
-            LoginState::Forwarded { is_guest: true, .. } if self.broker.may_keep_guest_local() => {
-                Some(LoginOutcome::AcceptedAsGuest)
-            }
-            _ => Some(LoginOutcome::Accepted),
+            _ => self.is_accepted().then_some(LoginOutcome::Accepted),
         }
-    }
-
-    /// See [`LoginReport::is_nameless`](crate::contract::LoginReport::is_nameless).
-    pub(crate) fn is_nameless(&self) -> bool {
-        matches!(
-            self.login,
-            LoginState::Forwarded {
-                lacks_user: true,
-                ..
-            }
-        ) && self.grammar.addresses == AddressSyntax::Topic
-            && self.presented_subject().is_none()
     }
 
     pub(super) fn checks_login(&self) -> bool {

@@ -16,6 +16,7 @@ mod deliveries;
 mod escalation;
 mod events;
 mod excess;
+mod guest;
 mod handshake;
 mod job_supply;
 mod keep_alive;
@@ -30,6 +31,7 @@ use self::deliveries::DeliveryKinds;
 pub(crate) use self::escalation::Circumstances;
 pub(crate) use self::events::EventQueue;
 pub(crate) use self::excess::{Excess, size_exceeded};
+use self::guest::GuestSign;
 use self::handshake::HandshakeProgress;
 pub(crate) use self::handshake::{Unadmitted, observe_control};
 use self::job_supply::JobSupply;
@@ -48,6 +50,7 @@ use crate::flags::GateFlags;
 use crate::policy::{AddressSyntax, Mode, OnOversize};
 use crate::quirks::amqp10_brokers::BrokerKind;
 use crate::quirks::libraries::{Library, LibraryQuirks};
+use crate::quirks::local_trust::LocalTrust;
 use crate::settings::{Advertise, Opening, Settings};
 
 /// The shared part of the gate of one connection.
@@ -57,6 +60,10 @@ pub(crate) struct Guard {
     grammar: Grammar,
     names: Names,
     login: LoginState,
+    /// Why the broker might take the login for that of `guest`.
+    guest: Option<GuestSign>,
+    /// The address by which the broker tells local clients; none until an AMQP broker has named its product.
+    trust: Option<LocalTrust>,
     handshake: HandshakeProgress,
     /// The limits of the client, once it is identified.
     limits: Option<Limits>,
@@ -112,7 +119,7 @@ enum ReadingMode {
 pub(crate) enum Breach {
     /// Control data exceeds what `--max-control-size` allows, both in bytes.
     ControlSize { size: u64, limit: u64 },
-    /// `--local-user` forbids the login.
+    /// The login is only for local clients.
     Login(LoginRefusal),
     /// The connection is forwarded unread, and new settings may refuse its messages.
     Unread,
@@ -125,6 +132,8 @@ impl Guard {
             grammar,
             names: Names::new(opening),
             login: LoginState::default(),
+            guest: None,
+            trust: (grammar.addresses == AddressSyntax::Topic).then_some(LocalTrust::Peer),
             handshake: HandshakeProgress::default(),
             limits: None,
             refuses: PerSide::default(),
@@ -166,9 +175,9 @@ impl Guard {
         Ok(())
     }
 
-    /// The names of the client so far.
+    /// The names of the client so far, as the operator may see them.
     pub(crate) fn identity(&self) -> Identity<'_> {
-        self.names.identity()
+        self.names.shown()
     }
 
     /// The names by which a later connection of the client is recognized.
@@ -250,16 +259,14 @@ impl Guard {
     /// request before the broker's open. An honest client has no credit by then.
     pub(crate) fn set_broker(&mut self, broker: BrokerKind) {
         self.broker = broker;
-        if broker == BrokerKind::RabbitMq {
-            self.has_met_rabbitmq = true;
-            self.broker_is_rabbitmq();
-        }
+        self.has_met_rabbitmq = broker == BrokerKind::RabbitMq;
     }
 
     /// Records the broker that has sent this connection.start of AMQP 0-9-1.
     #[cold]
     pub(crate) fn read_broker_start(&mut self, frame: &[u8]) {
         self.has_met_rabbitmq = BrokerKind::is_rabbitmq_start(frame);
+        self.trust = Some(LocalTrust::of_start(frame));
     }
 
     pub(crate) fn broker(&self) -> BrokerKind {
@@ -394,7 +401,7 @@ impl Guard {
             let paces = self.enforces() && self.settings.policy.quotas().is_some();
             !self.refuses.client && !self.refuses.broker && !paces
         } else {
-            self.settings.policy.only_observes() && !self.checks_login()
+            self.settings.policy.only_observes() && !self.checks_login() && !self.may_hide_guest()
         }
     }
 
@@ -467,7 +474,7 @@ impl Guard {
             self.has_reported_login = true;
             return Some(GateEvent::Login(LoginReport {
                 outcome,
-                is_nameless: self.is_nameless(),
+                remote_guest: self.remote_guest(),
                 has_met_rabbitmq: self.has_met_rabbitmq,
             }));
         }

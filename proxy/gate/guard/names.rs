@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use super::token::Token;
+use super::token::{Token, masked_name};
 use crate::policy::{AddressSyntax, ClientNames, Identity, Limits, Policy};
 use crate::quirks::amqp10_brokers::BrokerKind;
 use crate::settings::Opening;
@@ -27,6 +27,8 @@ pub(crate) struct Names {
     is_assigned: bool,
     /// Another virtual host and user by which the broker may know the client.
     known_as: Option<Box<[Box<str>; 2]>>,
+    /// What is shown of `user`, if that name may be the client's secret.
+    masked_user: Option<Box<str>>,
 }
 
 impl Names {
@@ -42,6 +44,7 @@ impl Names {
             client: None,
             is_assigned: false,
             known_as: None,
+            masked_user: None,
         }
     }
 
@@ -90,6 +93,24 @@ impl Names {
     /// Adds other names by which the broker may know the client. The smaller limit applies.
     pub(crate) fn set_known_as(&mut self, vhost: &str, user: &str) {
         self.known_as = Some(Box::new([vhost.into(), user.into()]));
+    }
+
+    /// Masks the user of a login without a password, if it looks like a token. ThingsBoard's devices log in that way.
+    pub(crate) fn mask_bare_user(&mut self) {
+        let user = self.user.as_deref().filter(|_| self.subject.is_none());
+        self.masked_user = user.and_then(masked_name).map(Into::into);
+    }
+
+    /// The names for all but rules. Some devices repeat their token in their client id.
+    pub(super) fn shown(&self) -> Identity<'_> {
+        let mut who = self.identity();
+        if let (Some(masked), Some(user)) = (self.masked_user.as_deref(), who.user) {
+            who.client = who
+                .client
+                .map(|id| if id.contains(user) { masked } else { id });
+            who.user = Some(masked);
+        }
+        who
     }
 
     pub(super) fn identity(&self) -> Identity<'_> {

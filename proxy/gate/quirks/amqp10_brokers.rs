@@ -39,11 +39,6 @@ impl BrokerKind {
         self == Self::Artemis
     }
 
-    /// Whether it may admit `guest` only because the client seems local.
-    pub(crate) fn may_keep_guest_local(self) -> bool {
-        !matches!(self, Self::Artemis | Self::BrokerJ)
-    }
-
     /// Whether a client that sends to this address is a mirror. The name changes only its outcome, never its limit.
     pub(crate) fn is_mirror(self, address: &str) -> bool {
         self != Self::RabbitMq && address.starts_with("$ACTIVEMQ_ARTEMIS_MIRROR")

@@ -5,6 +5,7 @@
 pub(crate) mod amqp10_brokers;
 pub(crate) mod emqx;
 pub(crate) mod libraries;
+pub(crate) mod local_trust;
 pub(crate) mod mosquitto;
 pub(crate) mod paho_java_3;
 pub(crate) mod paho_java_5;

@@ -12,6 +12,8 @@
 //! | It has refused the first attempt, so the broker holds nothing. | 0 |
 //! | It has refused a repeat, or has already answered the PUBREL. | 1 |
 //! | nothing, as after a restart | 3 |
+//!
+//! A broker that has sent any client a PUBREC or a PUBCOMP gets every such PUBREL.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard};
@@ -20,9 +22,13 @@ use super::lock;
 use crate::hash::hash_of;
 use crate::policy::Identity;
 
-/// The clients whose broker has not shown that it knows QoS 2, the latest at the back. At most [`MAX_CLIENTS`].
 #[derive(Debug, Default)]
-pub(crate) struct DoubtedReleases(Mutex<VecDeque<ClientReleases>>);
+pub(crate) struct DoubtedReleases {
+    /// The clients whose broker has not shown that it knows QoS 2, the latest at the back. At most [`MAX_CLIENTS`].
+    clients: Mutex<VecDeque<ClientReleases>>,
+    /// The brokers that have shown it, the latest at the back. At most [`MAX_BROKERS`].
+    capable: Mutex<VecDeque<u64>>,
+}
 
 #[derive(Debug)]
 struct ClientReleases {
@@ -81,11 +87,18 @@ impl DoubtedReleases {
         client.failed_logins >= logins
     }
 
-    /// Forgets a client whose broker has shown that it knows QoS 2.
-    pub(crate) fn forget(&self, who: &Identity<'_>) {
-        if let (mut clients, Some(at)) = self.find(who) {
-            clients.remove(at);
+    /// Records that a broker knows QoS 2.
+    pub(crate) fn set_capable(&self, broker: u64) {
+        let mut capable = lock(&self.capable);
+        capable.retain(|known| *known != broker);
+        if capable.len() == MAX_BROKERS {
+            capable.pop_front();
         }
+        capable.push_back(broker);
+    }
+
+    pub(crate) fn is_capable(&self, broker: u64) -> bool {
+        lock(&self.capable).contains(&broker)
     }
 
     fn change(&self, who: &Identity<'_>, change: impl FnOnce(&mut ClientReleases)) {
@@ -112,7 +125,7 @@ impl DoubtedReleases {
         who: &Identity<'_>,
     ) -> (MutexGuard<'_, VecDeque<ClientReleases>>, Option<usize>) {
         let key = key(who);
-        let clients = lock(&self.0);
+        let clients = lock(&self.clients);
         let at = clients.iter().rposition(|it| Some(it.client) == key);
         (clients, at)
     }
@@ -125,6 +138,8 @@ fn key(who: &Identity<'_>) -> Option<u64> {
 
 /// They take at most 200 KiB. A forgotten client needs three further logins.
 const MAX_CLIENTS: usize = 1_024;
+/// Only a redirect leads to more brokers than listeners.
+const MAX_BROKERS: usize = 256;
 /// paho has up to 20 messages in flight.
 const MAX_IDS: usize = 32;
 

@@ -7,9 +7,9 @@ use super::{
     EndHandler, FrameHandler, PacedHandler, count_dropped, is_pending, leftovers, refresh, step,
 };
 use crate::contract::{
-    ConsumedQueues, ConsumerStatus, Credentials, Direction, DropFacts, Ending, FrameKind,
-    GateEvent, GateInfo, Identity, Limits, Outline, Phase, QuotaNames, Recorder, RelayEvent,
-    RelayGate, SIDES, ShutdownCommand, Side, Step,
+    BrokerView, ConsumedQueues, ConsumerStatus, Credentials, Direction, DropFacts, Ending,
+    FrameKind, GateEvent, GateInfo, Identity, Limits, Outline, Phase, QuotaNames, Recorder,
+    RelayEvent, RelayGate, SIDES, ShutdownCommand, Side, Step,
 };
 use crate::guard::Breach;
 use crate::timer::earliest;
@@ -60,6 +60,12 @@ impl<P: FrameHandler> RelayGate for P {
             RelayEvent::BrokerLeft => self.guard_mut().broker_left(),
             RelayEvent::Ended(ending) => self.ended(ending),
         }
+    }
+
+    fn admits_at(&mut self, view: BrokerView) -> bool {
+        self.guard_mut().sockets.broker_view = view;
+        let checked = self.guard().check_guest();
+        (checked.map_err(|breach| super::close_for(self, Side::Client, breach))).is_ok()
     }
 
     fn poll_event(&mut self) -> Option<GateEvent> {

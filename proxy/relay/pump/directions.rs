@@ -154,8 +154,13 @@ impl<S: Socket> Directions<S> {
         // Before a broker has answered, this holds only for bytes whose meaning is unknown.
         let is_unread = gate.drop_facts().may_acknowledge;
         if self.sockets.broker.is_none() && !has_message && !is_unread {
-            self.forwarders.client.withdraw();
+            self.withdraw_all();
         }
+    }
+
+    /// Takes back all that waits for a broker that has not been attached.
+    pub(super) fn withdraw_all(&mut self) {
+        self.forwarders.client.withdraw();
     }
 
     /// Whether a part of the client's next frame has arrived.

@@ -122,9 +122,12 @@ impl<S: Socket> Pump<S> {
         })
     }
 
-    /// Sets the broker connection.
+    /// Sets the broker connection, unless the gate refuses the login because of the addresses that the broker sees.
     pub(super) fn attach(&mut self, BrokerConnection { broker, entry }: BrokerConnection<S>) {
-        self.record.set_broker(|| broker.is_from_loopback());
+        let view = self.record.broker_view(|| broker.loopback_ends());
+        if view.is_some_and(|view| !self.gate.admits_at(view)) {
+            return self.directions.withdraw_all();
+        }
         self._entry = entry;
         self.directions.set_broker(Some(broker));
     }

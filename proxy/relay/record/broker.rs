@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use gate::contract::LoginOutcome;
-use gate::internal::{BrokerLimit, LoginReport};
+use gate::internal::{BrokerLimit, BrokerView, LoginReport};
 use gate::{Ending, Limits, PerSide};
 
 use super::largest_sent::LargestSent;
@@ -12,13 +12,14 @@ use crate::services::names::ConnectionFields;
 use crate::services::telemetry::Incident;
 use crate::services::traffic::Note;
 use crate::sockets::upstream::BrokerLeg;
+use crate::transport::LoopbackEnds;
 
 #[derive(Debug, Default)]
 pub(super) struct BrokerEvidence {
     answer: BrokerAnswer,
     pub(super) largest_sent: LargestSent,
-    /// Whether the client is remote, but its broker sees a loopback address.
-    pub(super) seems_local: bool,
+    /// Whether the client is remote, and must not get the rights of a local one.
+    pub(super) is_kept_remote: bool,
     has_requested_probe: bool,
 }
 
@@ -73,6 +74,16 @@ impl BrokerEvidence {
         self.awaited().is_some_and(is_other)
     }
 
+    /// How the broker that has yet to answer sees a remote client.
+    pub(super) fn view(&self, ends: LoopbackEnds, services: &Services) -> BrokerView {
+        let admitted = |broker| services.brokers.remote_guests(broker);
+        match (ends.own, ends.peer) {
+            (true, _) => BrokerView::FromLoopback(self.awaited().map(admitted).unwrap_or_default()),
+            (false, true) => BrokerView::OnLoopback,
+            (false, false) => BrokerView::Harmless,
+        }
+    }
+
     pub(super) fn lacks_answer(&self) -> bool {
         matches!(self.answer, BrokerAnswer::Missing)
     }
@@ -92,20 +103,14 @@ impl BrokerEvidence {
             if login.has_met_rabbitmq || protocol == "amqp10" {
                 brokers.set_rabbitmq(&broker, login.has_met_rabbitmq);
             }
-            if self.seems_local && login.outcome == LoginOutcome::Accepted && login.is_nameless {
-                brokers.accepted_anonymous(&broker, fields.peer.ip());
+            if let Some(login) = login.remote_guest {
+                brokers.accepted_remote_guest(&broker, login);
             }
             self.answer = BrokerAnswer::Accepted(broker);
         }
 
-        match login.outcome {
-            LoginOutcome::Refused(why) => {
-                Incident::Login(why).report(&services.metrics, &services.traffic, fields)
-            }
-            LoginOutcome::AcceptedAsGuest if self.seems_local => {
-                services.traffic.problems().add_remote_guest(fields);
-            }
-            LoginOutcome::AcceptedAsGuest | LoginOutcome::Accepted => {}
+        if let LoginOutcome::Refused(why) = login.outcome {
+            Incident::Login(why).report(&services.metrics, &services.traffic, fields);
         }
     }
 

@@ -12,7 +12,9 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use crate::transport::LoopbackEnds;
 use gate::contract::{Ceiling, LoginOutcome};
+use gate::internal::BrokerView;
 use gate::internal::{
     ControlExcess, GateEvent, Hints, JudgedMessage, LimitSign, Notice, Observer, RelayGate,
     TableGrowth, is_debugged, is_management,
@@ -381,9 +383,15 @@ impl ConnectionRecord {
         self.is_behind_mesh || !self.details.peer.ip().to_canonical().is_loopback()
     }
 
-    /// Records how the broker sees the client.
-    pub(super) fn set_broker(&mut self, sees_loopback: impl FnOnce() -> bool) {
-        self.broker.seems_local = self.is_client_remote() && sees_loopback();
+    /// Records that the client must not get the rights of a local one.
+    pub(super) fn keep_remote(&mut self) {
+        self.broker.is_kept_remote = true;
+    }
+
+    /// How the broker sees a client with such a connection; none if that does not matter.
+    pub(super) fn broker_view(&self, ends: impl FnOnce() -> LoopbackEnds) -> Option<BrokerView> {
+        let view = || self.broker.view(ends(), &self.services);
+        self.broker.is_kept_remote.then(view)
     }
 
     /// Records how the client will be connected to its broker.

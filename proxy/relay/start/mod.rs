@@ -20,11 +20,12 @@ pub(super) mod takeover;
 pub(super) mod time_share;
 
 use std::future::poll_fn;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
 
-use gate::internal::SocketFacts;
+use gate::internal::{BrokerView, SocketFacts};
 use gate::protocols::Opening;
 use gate::{Ending, Reason, Side};
 use tokio::net::TcpStream;
@@ -68,7 +69,8 @@ pub(super) async fn start_client(
     let (_, peer) = record.client();
     let buffers = &shared.services.pending_clients.large_buffers;
     let mut negotiation = Negotiation::new(peer, &shared.flags.forwarded_for_from, buffers);
-    negotiation.needs_destination = peer.ip().is_loopback()
+    negotiation.needs_destination = !shared.flags.all_clients_local
+        || peer.ip().is_loopback()
         || route.proxy_header.is_some()
         || route.destination.upstream().is_none();
 
@@ -125,6 +127,13 @@ pub(super) async fn start_client(
     let buffer = shared.memory().first_buffers().from_broker;
     let sizes = BrokerSizes::like(incoming.stream.socket(), buffer);
 
+    // A loopback address in a PROXY header from another host does not make a client local.
+    let is_kept_remote = !shared.flags.all_clients_local
+        && (record.is_client_remote() || !origin.hop.from.ip().to_canonical().is_loopback());
+    if is_kept_remote {
+        record.keep_remote();
+    }
+
     let has_broker_tls = route.tls.is_some();
     let for_broker = ticket.filter(|_| has_broker_tls);
 
@@ -135,7 +144,7 @@ pub(super) async fn start_client(
     let dial = Dial::Prepared(Box::new(move |waited| {
         let dial = Box::pin(async move {
             let _needs = needs.broker;
-            let attempt = || upstream::connect_as(&route, &origin, &tls, sizes);
+            let attempt = || upstream::connect_as(&route, &origin, &tls, sizes, is_kept_remote);
             let timeout = || route.timeout_error();
             let connected = dial_again(&context, &dialled.broker, waited, attempt, timeout).await?;
             let broker = connected.stream;
@@ -150,7 +159,12 @@ pub(super) async fn start_client(
 
     let sockets = SocketFacts {
         is_broker_plain: !has_broker_tls,
+        broker_key: BuildHasherDefault::<DefaultHasher>::new().hash_one(&leg.broker),
         is_remote: is_remote(&opening, &record),
+        broker_view: match is_kept_remote {
+            true => BrokerView::Undialled,
+            false => BrokerView::Harmless,
+        },
         has_client_paused: false,
     };
     let client = incoming.stream;

@@ -4,10 +4,11 @@
 //! their number is limited, and they are forgotten when they seem to have been replaced.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use gate::internal::GuestLogins;
 use prometheus::IntGauge;
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
@@ -40,8 +41,8 @@ pub(crate) struct BrokerState {
     pub(crate) is_up: Option<bool>,
     /// Whether it has called itself RabbitMQ.
     pub(crate) is_rabbitmq: bool,
-    /// The latest remote MQTT client without a name or a certificate that it has accepted, and has seen as local.
-    pub(crate) anonymous_peer: Option<IpAddr>,
+    /// The logins that it has accepted from an address that is not loopback, since it was last down.
+    remote_guests: GuestLogins,
     is_configured: bool,
     was_ever_up: bool,
     last_client: Option<Instant>,
@@ -115,11 +116,16 @@ impl BrokerStates {
         states.get(broker).is_some_and(|state| state.is_rabbitmq)
     }
 
-    /// See [`BrokerState::anonymous_peer`].
-    pub(crate) fn accepted_anonymous(&self, broker: &str, peer: IpAddr) {
+    pub(crate) fn accepted_remote_guest(&self, broker: &str, login: GuestLogins) {
         if let Some(state) = lock(&self.states).get_mut(broker) {
-            state.anonymous_peer = Some(peer);
+            state.remote_guests = state.remote_guests.and(login);
         }
+    }
+
+    /// The logins that are no privilege of local clients, because the broker has accepted them from a remote one.
+    pub(crate) fn remote_guests(&self, broker: &str) -> GuestLogins {
+        let states = lock(&self.states);
+        (states.get(broker)).map_or_else(GuestLogins::default, |state| state.remote_guests)
     }
 
     /// The protocols in which a broker has accepted a client since the start.
@@ -246,6 +252,7 @@ impl BrokerStates {
             if result.is_err() && state.is_up == Some(true) {
                 self.limits.forget(broker);
                 self.cuts.forget(broker);
+                state.remote_guests = GuestLogins::default();
             }
             state.is_up = Some(result.is_ok());
             state.was_ever_up |= result.is_ok();

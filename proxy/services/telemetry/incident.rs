@@ -21,7 +21,7 @@ pub(crate) enum Incident<'a> {
     Ceiling(Ceiling),
     Malformed(Side, &'a str),
     Tls(Side, &'a io::Error),
-    /// A login that `--local-user` forbids.
+    /// The login of a remote client that is only for local ones.
     Login(LoginRefusal),
     /// The client has neither read nor sent for longer than its broker waits.
     Unresponsive,
@@ -122,7 +122,13 @@ impl Incident<'_> {
             Self::Login(why) => {
                 let kind = ProblemKind::LoginRefused;
                 let error = why.to_string();
-                connection_line!(warn, fields, rule = "--local-user", error, "{kind}");
+                let is_default = why == LoginRefusal::SeemsLocal;
+                let rule = (!is_default).then_some("--local-user");
+                let hint = is_default.then_some(
+                    "give this client a user of its own; if the broker admits this login from any host, \
+                     add --all-clients-local",
+                );
+                connection_line!(warn, fields, rule, error, hint, "{kind}");
                 (kind, error)
             }
         }

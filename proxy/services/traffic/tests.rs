@@ -627,14 +627,7 @@ async fn problems_are_counted_limited_by_kind_and_forgotten() {
     (0..99).for_each(|it| list.add(ProblemKind::Malformed, &fields_of("u"), &it.to_string()));
     assert_eq!(list.report().len(), MAX_OF_KIND + 2);
     assert_eq!(list.report().last().unwrap().count, 3);
-    (0..2).for_each(|_| list.add_remote_guest(&fields_of("guest")));
     tokio::time::advance(Duration::from_secs(HOUR)).await;
     let lasting = Vec::from_iter(list.report().into_iter().map(|it| (it.kind, it.count)));
-    assert_eq!(
-        lasting,
-        [
-            ("remote guest accepted".into(), 2),
-            ("limits not reloaded".into(), 1)
-        ]
-    );
+    assert_eq!(lasting, [("limits not reloaded".into(), 1)]);
 }

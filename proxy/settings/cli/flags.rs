@@ -78,8 +78,13 @@ declare_flags! {
     #[argh(option, arg_name = "ORIGIN", from_str_fn(values::origin))]
     websocket_origin: Vec<String>,
 
-    /// a user that may only log in from a loopback address, such as RabbitMQ's guest. All other clients must
-    /// then log in with a readable user name. Repeatable
+    /// let a broker on loopback take remote clients for local ones, with all rights that it grants to 127.0.0.1,
+    /// such as RabbitMQ's login as guest
+    #[argh(switch)]
+    all_clients_local: bool,
+
+    /// a further user that may only log in from a loopback address, besides guest. All remote clients must then log
+    /// in with a readable user name. Repeatable
     #[argh(option, arg_name = "NAME", from_str_fn(values::user))]
     local_user: Vec<String>,
 

@@ -127,7 +127,7 @@ pub(crate) struct VerifyArgs {
     #[argh(option, arg_name = "PORT", from_str_fn(port))]
     pub(crate) allow_port: Vec<u16>,
 
-    /// accept that remote clients log in as guest, because the broker admits them without sizegate too
+    /// accept that sizegate runs with --all-clients-local, so that remote clients may log in as guest
     #[argh(switch)]
     pub(crate) allow_guest: bool,
 

@@ -59,6 +59,7 @@ impl Setup {
         let limits = check_values(&merged, &mut problems);
         let mut listeners = listener::listeners(&merged);
         let upstream_tls = tls::load(&merged, &mut listeners, &mut problems);
+        problems.extend(upstreams::open_door(&merged.flags, &listeners));
         if !problems.is_empty() {
             return Err(Problems(problems));
         }

@@ -117,7 +117,11 @@ fn upstream_ports(flags: &Flags) -> impl Iterator<Item = Problem> {
 fn conflicting_listeners(flags: &Flags) -> impl Iterator<Item = Problem> {
     flags.listen.iter().enumerate().filter_map(|(at, &listen)| {
         let mut before = flags.listen.iter().take(at);
-        let other = before.find(|other| overlap(listen.address, other.address))?;
+        // Beside a listener for IPv4 on its port, `[::]` takes only IPv6.
+        let other = before.find(|other| {
+            other.address.is_ipv4() == listen.address.is_ipv4()
+                && overlap(listen.address, other.address)
+        })?;
         let expected = format!("an address that --listen {other} does not use");
         Some(Problem::new("--listen", listen, expected))
     })

@@ -71,6 +71,7 @@ pub(super) fn violations(line: &Invocation) -> Vec<Problem> {
     needs
         .chain(tls_listeners(line))
         .chain(unchecked_listeners(line))
+        .chain(listeners_without_scheme(line))
         .chain(unnamed_brokers(line))
         .collect()
 }
@@ -116,6 +117,25 @@ fn unchecked_listeners(line: &Invocation) -> impl Iterator<Item = Problem> {
         (flag == TLS_CLIENT_AUTH && exists && line.tls_of(listener).client_ca.is_none())
             .then(|| Problem::new(flag, listener, expected))
     })
+}
+
+/// A listener without a scheme serves TLS only until another one gets a scheme. If it has demanded certificates, it would
+/// then admit everybody.
+fn listeners_without_scheme(line: &Invocation) -> impl Iterator<Item = Problem> {
+    let flags = &line.flags;
+    let may_have_demanded = flags.tls_client_ca.iter().any(|ca| ca.listener.is_none())
+        && flags.listen.iter().any(|it| it.uses_tls);
+    let listeners = line.typed.iter().filter(|it| it.flag == "--listen");
+    listeners
+        .filter_map(|it| it.value.as_deref())
+        .filter(move |address| may_have_demanded && !address.contains("://"))
+        .map(|address| {
+            let expected = format!(
+                "a scheme, because another listener has one: tls://{address} demands client certificates, \
+                 and tcp://{address} is plain TCP"
+            );
+            Problem::new("--listen", address, expected)
+        })
 }
 
 /// A broker with TLS needs a name that a certificate can contain.

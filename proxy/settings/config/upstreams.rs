@@ -5,8 +5,8 @@ use std::net::{IpAddr, UdpSocket};
 use certs::internal::ClientAuth;
 use parsers::proxy_protocol::Version;
 
-use super::{ListenerConfig, UpstreamTls, Warning};
-use crate::settings::cli::Upstream;
+use super::{ListenerConfig, Problem, UpstreamTls, Warning};
+use crate::settings::cli::{Flags, Upstream};
 
 pub(super) fn warnings(listeners: &[ListenerConfig]) -> Vec<Warning> {
     let warning =
@@ -36,6 +36,23 @@ pub(super) fn warnings(listeners: &[ListenerConfig]) -> Vec<Warning> {
     }
 
     warnings
+}
+
+/// A broker behind a listener that demands certificates usually admits everybody, so another listener needs an upstream
+/// of its own, or at least a second thought.
+pub(super) fn open_door(flags: &Flags, listeners: &[ListenerConfig]) -> Option<Problem> {
+    let is_implied = flags.upstream.len() == 1;
+    let upstream = blind_to_certificates(listeners)
+        .pop()
+        .filter(|_| is_implied)?;
+    let mut others = listeners.iter();
+    let open = others.find(|it| it.client_auth != Some(ClientAuth::Required))?;
+    let expected = format!(
+        "one --upstream for each --listen, because --listen {} would let clients without a certificate reach \
+         the port that another listener protects; repeat the same address if the broker asks them for a login",
+        open.listen
+    );
+    Some(Problem::new("--upstream", upstream, expected))
 }
 
 /// The upstreams that cannot tell the clients of a listener with certificates from those of one without.

@@ -5,6 +5,7 @@
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
+use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
 use http_body_util::Full;
@@ -75,6 +76,22 @@ pub(super) async fn answer<F: Future<Output = Response<Full<Bytes>>>>(
         Ok(Ok(())) => {}
         Ok(Err(error)) => debug!(%error, "admin request failed"),
         Err(_) => debug!("admin request timed out"),
+    }
+}
+
+/// Whether a Host header contains an IP address or `localhost`, with or without a port.
+///
+/// A page of another site can give its own name a loopback address, and then reads the port through the operator's browser.
+pub(crate) fn is_address(host: &HeaderValue) -> bool {
+    let host = host.to_str().unwrap_or_default();
+    let name = match host.rsplit_once(':') {
+        Some((name, port)) if port.bytes().all(|it| it.is_ascii_digit()) => name,
+        _ => host,
+    };
+    let v6 = name.strip_prefix('[').and_then(|it| it.strip_suffix(']'));
+    match v6 {
+        Some(v6) => v6.parse::<Ipv6Addr>().is_ok(),
+        None => name.eq_ignore_ascii_case("localhost") || name.parse::<IpAddr>().is_ok(),
     }
 }
 

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
+use hyper::header::HOST;
 use hyper::{Method, Request, Response, StatusCode};
 use tokio::net::TcpListener;
 
@@ -26,10 +27,14 @@ pub(crate) struct AdminPort {
 impl AdminPort {
     /// Answers requests until the task ends.
     pub(crate) async fn serve(self, listener: TcpListener) {
-        http::serve(listener, move |request| self.clone().respond(request)).await;
+        let is_private =
+            (listener.local_addr()).is_ok_and(|it| it.ip().to_canonical().is_loopback());
+        let respond = move |request| self.clone().respond(request, is_private);
+        http::serve(listener, respond).await;
     }
 
-    async fn respond(self, request: Request<Incoming>) -> Response<Full<Bytes>> {
+    /// A private port is one on loopback. Others are asked under the names of their hosts and services.
+    async fn respond(self, request: Request<Incoming>, is_private: bool) -> Response<Full<Bytes>> {
         let reads = matches!(*request.method(), Method::GET | Method::HEAD);
         // HAProxy's checks use OPTIONS and the path `/` by default.
         let checks = request.method() == Method::OPTIONS;
@@ -38,7 +43,14 @@ impl AdminPort {
             path => path,
         };
 
+        // No browser omits the header.
+        let is_foreign = (request.headers().get(HOST)).is_some_and(|it| !http::is_address(it));
+
         match path {
+            "/metrics" if is_private && is_foreign => text(
+                StatusCode::FORBIDDEN,
+                "request the metrics by the IP address of this port, or as localhost",
+            ),
             "/metrics" if reads => {
                 // This thread also serves clients, and many rules or descriptors take their time.
                 let services = Arc::clone(&self.services);

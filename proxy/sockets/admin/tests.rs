@@ -18,9 +18,9 @@ fn admin() -> AdminPort {
 fn client(admin: &AdminPort, bytes: usize) -> DuplexStream {
     let (client, server) = duplex(bytes);
     let admin = admin.clone();
-    tokio::spawn(
-        async move { http::answer(server, |request| admin.clone().respond(request)).await },
-    );
+    tokio::spawn(async move {
+        http::answer(server, |request| admin.clone().respond(request, false)).await
+    });
     client
 }
 

@@ -190,7 +190,10 @@ pub enum Rejection {
     #[error("PROXY header missing: --proxy-protocol-from requires one from this address")]
     NoHeader,
     /// The client may not send a PROXY header.
-    #[error("PROXY header not allowed: the client's address is not in --proxy-protocol-from")]
+    #[error(
+        "PROXY header not allowed: the client's address is not in --proxy-protocol-from; \
+         if the broker expects such a header, add --send-proxy-protocol too"
+    )]
     UntrustedHeader,
     /// The PROXY header is malformed.
     #[error("malformed PROXY header: {0}")]

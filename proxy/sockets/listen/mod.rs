@@ -50,11 +50,35 @@ pub enum PortSharing {
 
 /// Opens a listening socket; port 0 picks a free port.
 pub fn bind(address: SocketAddr, sharing: PortSharing) -> io::Result<std::net::TcpListener> {
-    let socket = Socket::new(
-        Domain::for_address(address),
-        Type::STREAM,
-        Some(Protocol::TCP),
-    )?;
+    bind_families(address, sharing, Families::Default)
+}
+
+/// Whether a port with an IPv6 address also takes IPv4 clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Families {
+    /// As the system is set. Linux lets `[::]` take both.
+    Default,
+    /// It does not, because another listener has that port for IPv4.
+    OnlyIpv6,
+}
+
+impl Families {
+    fn socket(self, address: SocketAddr) -> io::Result<Socket> {
+        let domain = Domain::for_address(address);
+        let socket = Socket::new(domain, Type::STREAM, Some(Protocol::TCP))?;
+        if self == Self::OnlyIpv6 {
+            socket.set_only_v6(true)?;
+        }
+        Ok(socket)
+    }
+}
+
+fn bind_families(
+    address: SocketAddr,
+    sharing: PortSharing,
+    families: Families,
+) -> io::Result<std::net::TcpListener> {
+    let socket = families.socket(address)?;
     // Allows a restart while connections of the previous run are still in TIME_WAIT.
     socket.set_reuse_address(true)?;
     if sharing == PortSharing::PerThread {
@@ -70,10 +94,11 @@ pub fn bind(address: SocketAddr, sharing: PortSharing) -> io::Result<std::net::T
 /// Opens a port with one listening socket for each thread.
 pub(crate) fn bind_for_threads(
     address: SocketAddr,
+    families: Families,
     threads: usize,
 ) -> io::Result<Vec<std::net::TcpListener>> {
-    let first = bind(address, PortSharing::Exclusive)?;
-    let further = (1..threads).map(|_| share(&first));
+    let first = bind_families(address, PortSharing::Exclusive, families)?;
+    let further = (1..threads).map(|_| share(&first, families));
     let mut sockets = further.collect::<io::Result<Vec<_>>>()?;
     sockets.push(first);
     Ok(sockets)
@@ -85,9 +110,10 @@ pub(crate) fn bind_for_threads(
 /// of a second sizegate finds the address in use.
 ///
 /// gVisor cannot share a port after the bind. The threads then accept from one socket.
-fn share(first: &std::net::TcpListener) -> io::Result<std::net::TcpListener> {
+fn share(first: &std::net::TcpListener, families: Families) -> io::Result<std::net::TcpListener> {
     let shared = SockRef::from(first).set_reuse_port(true);
-    let further = shared.and_then(|()| bind(first.local_addr()?, PortSharing::PerThread));
+    let further =
+        shared.and_then(|()| bind_families(first.local_addr()?, PortSharing::PerThread, families));
     further.or_else(|_| first.try_clone())
 }
 

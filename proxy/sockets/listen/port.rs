@@ -7,10 +7,10 @@ use std::future::pending;
 use std::io;
 use std::net::{Shutdown, SocketAddr, TcpListener};
 
-use socket2::{Domain, SockRef, Socket, Type};
+use socket2::SockRef;
 use tokio::sync::watch;
 
-use super::{BACKLOG, PortSharing, bind, bind_for_threads};
+use super::{BACKLOG, Families, PortSharing, bind, bind_for_threads};
 
 /// Opens and closes a port.
 #[derive(Debug)]
@@ -18,6 +18,7 @@ pub(crate) struct ClosablePort {
     /// One for each thread.
     sockets: Vec<TcpListener>,
     address: SocketAddr,
+    families: Families,
     is_open: watch::Sender<bool>,
 }
 
@@ -27,15 +28,20 @@ pub(crate) struct PortState(Option<watch::Receiver<bool>>);
 
 impl ClosablePort {
     /// Takes a port, and leaves it closed. Port 0 picks a free one.
-    pub(crate) fn bind(mut address: SocketAddr, threads: usize) -> io::Result<Self> {
+    pub(crate) fn bind(
+        mut address: SocketAddr,
+        families: Families,
+        threads: usize,
+    ) -> io::Result<Self> {
         if address.port() == 0 {
             // The kernel takes back a port that it has chosen, as soon as the socket stops listening.
             address = bind(address, PortSharing::Exclusive)?.local_addr()?;
         }
         // It has to listen once, because two sockets that are only bound may share a port.
         let port = Self {
-            sockets: bind_for_threads(address, threads)?,
+            sockets: bind_for_threads(address, families, threads)?,
             address,
+            families,
             is_open: watch::Sender::new(true),
         };
         port.close()?;
@@ -84,7 +90,7 @@ impl ClosablePort {
         self.sockets
             .iter()
             .try_for_each(|it| SockRef::from(it).set_reuse_port(false))?;
-        let unshared = Socket::new(Domain::for_address(self.address), Type::STREAM, None)?;
+        let unshared = self.families.socket(self.address)?;
         unshared.set_reuse_address(true)?;
         unshared.bind(&self.address.into())
     }

@@ -11,6 +11,7 @@ mod proxy_header;
 mod refuse_while_down;
 mod resolve;
 mod socket;
+mod source;
 mod stagger;
 mod tls;
 
@@ -102,23 +103,25 @@ pub struct Connected {
 
 /// Connects a client to its broker, including the PROXY header and TLS.
 pub async fn connect(route: &Route, origin: &ClientOrigin) -> Result<Connected, ConnectError> {
-    connect_as(route, origin, &ClientTls::default(), BrokerSizes::default()).await
+    let (tls, sizes) = (ClientTls::default(), BrokerSizes::default());
+    connect_as(route, origin, &tls, sizes, false).await
 }
 
-/// Connects a client to its broker, and passes on what is known about the TLS and the socket of the client.
+/// Connects a client to its broker, and passes on what is known about the TLS and the socket of the client. If it is
+/// remote, the broker sees a loopback address only where nothing else works.
 pub(crate) async fn connect_as(
     route: &Route,
     origin: &ClientOrigin,
     client: &ClientTls,
     sizes: BrokerSizes,
+    is_remote: bool,
 ) -> Result<Connected, ConnectError> {
+    let remote_at = is_remote.then_some(origin.hop.to.ip());
+    let purpose = DialPurpose::Traffic { sizes, remote_at };
     let (broker, entry) = match &route.destination {
-        Destination::Upstream(upstream) => (
-            connect_to_any(upstream, DialPurpose::Traffic(sizes)).await?,
-            None,
-        ),
+        Destination::Upstream(upstream) => (connect_to_any(upstream, purpose).await?, None),
         Destination::Original => {
-            let (broker, entry) = connect_to_original(origin.hop, &route.own, sizes).await?;
+            let (broker, entry) = connect_to_original(origin.hop, &route.own, purpose).await?;
             (broker, Some(entry))
         }
     };
@@ -158,12 +161,12 @@ async fn negotiate(
 async fn connect_to_original(
     hop: Hop,
     own: &Arc<OwnConnections>,
-    sizes: BrokerSizes,
+    purpose: DialPurpose,
 ) -> Result<(TcpStream, OwnConnectionEntry), ConnectError> {
     if own.contains(hop) {
         return Err(ConnectError::Loop);
     }
-    let broker = open(hop.to, DialPurpose::Traffic(sizes)).await?;
+    let broker = open(hop.to, purpose).await?;
     let from = broker.local_addr().map_err(ConnectError::Unreachable)?;
     let entry = own.register(Hop {
         from: canonical(from),
@@ -180,8 +183,13 @@ async fn connect_to_any(
     if let Ok(ip) = upstream.host.parse() {
         return open(SocketAddr::new(ip, upstream.port), purpose).await;
     }
-    let open_any =
-        |addresses| stagger::first_connected(addresses, move |address| open(address, purpose));
+    let open_any = |mut addresses: Vec<SocketAddr>| {
+        // `localhost` has two addresses, and many hosts have no IPv6 address besides loopback.
+        if let Some(dialled) = purpose.remote_at() {
+            addresses.sort_by_cached_key(|&address| source::lacks_source(address, dialled));
+        }
+        stagger::first_connected(addresses, move |address| open(address, purpose))
+    };
     // Boxed, so that a client of a broker without a name does not pay for this state.
     Box::pin(BrokerName::of(upstream).connect(purpose, open_any)).await
 }

@@ -265,7 +265,11 @@ async fn handshake(
     upstream: &Upstream,
     request: &Arc<CertificateRequest>,
 ) -> Result<(), ConnectError> {
-    let broker = connect_to_any(upstream, DialPurpose::Traffic(Default::default())).await?;
+    let purpose = DialPurpose::Traffic {
+        sizes: Default::default(),
+        remote_at: None,
+    };
+    let broker = connect_to_any(upstream, purpose).await?;
     let from = broker.local_addr().map_err(ConnectError::Unreachable)?;
     let to = broker.peer_addr().map_err(ConnectError::Unreachable)?;
     let origin = ClientOrigin {

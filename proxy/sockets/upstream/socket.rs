@@ -5,7 +5,7 @@
 
 use std::cell::RefCell;
 use std::io::{self, ErrorKind};
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::os::fd::{AsRawFd, RawFd};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{LazyLock, Mutex, MutexGuard};
@@ -16,6 +16,7 @@ use socket2::{Domain, SockRef, Socket, Type};
 use tokio::net::{TcpSocket, TcpStream};
 
 use super::ConnectError;
+use super::source::{connect_for_remote, loopback_behind};
 use crate::services::lock::lock;
 use crate::transport::descriptors::{DescriptorReserve, DescriptorUse};
 use crate::transport::{BrokerSizes, canonical, tune, use_all_local_ports};
@@ -24,7 +25,11 @@ use crate::transport::{BrokerSizes, canonical, tune, use_all_local_ports};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DialPurpose {
     /// It carries data.
-    Traffic(BrokerSizes),
+    Traffic {
+        sizes: BrokerSizes,
+        /// The address that a remote client has dialled; none if the client may seem local to its broker.
+        remote_at: Option<IpAddr>,
+    },
     /// It shows that the port is open, and is dropped at once. On Linux a reset replaces the last ACK
     /// of the TCP handshake, so the broker never accepts the connection and has nothing to log.
     PortCheck,
@@ -32,12 +37,25 @@ pub(super) enum DialPurpose {
     Watch,
 }
 
+impl DialPurpose {
+    pub(super) fn remote_at(self) -> Option<IpAddr> {
+        match self {
+            Self::Traffic { remote_at, .. } => remote_at,
+            Self::PortCheck | Self::Watch => None,
+        }
+    }
+}
+
 /// Connects to an address.
 pub(super) async fn open(
     address: SocketAddr,
     purpose: DialPurpose,
 ) -> Result<TcpStream, ConnectError> {
-    let connected = connect(canonical(address), purpose).await;
+    let connected = match (purpose.remote_at(), loopback_behind(address)) {
+        // Boxed, so that no other client pays for this state.
+        (Some(at), Some(broker)) => Box::pin(connect_for_remote(broker, purpose, at)).await,
+        _ => connect(canonical(address), purpose).await,
+    };
     connected.map_err(|error| match error.kind() {
         ErrorKind::ConnectionRefused => ConnectError::Refused(error),
         _ => ConnectError::Unreachable(error),
@@ -45,15 +63,8 @@ pub(super) async fn open(
 }
 
 async fn connect(address: SocketAddr, purpose: DialPurpose) -> io::Result<TcpStream> {
-    let dial = async |socket: TcpSocket| {
-        let stream = match purpose {
-            DialPurpose::Traffic(sizes) => sizes.connect(socket, address).await?,
-            DialPurpose::PortCheck | DialPurpose::Watch => socket.connect(address).await?,
-        };
-        unless_connected_to_itself(stream, address)
-    };
     if !SpareSources::lock().are_needed_for(address) {
-        match dial(new_socket(address, purpose)?).await {
+        match dial(new_socket(address, purpose)?, address, purpose).await {
             Err(error) if error.kind() == ErrorKind::AddrNotAvailable && has_source(address) => {}
             result => return result,
         }
@@ -65,7 +76,37 @@ async fn connect(address: SocketAddr, purpose: DialPurpose) -> io::Result<TcpStr
     let socket = new_socket(address, purpose)?;
     let bound = SpareSources::lock().bind(&socket);
     bound.map_err(|_| io::Error::other(NoLocalPort))?;
-    dial(socket).await
+    dial(socket, address, purpose).await
+}
+
+/// Connects to a loopback address, if possible not from 127.0.0.1, which many access rules name. IPv6 has only one
+/// loopback address, and so have some systems for IPv4.
+pub(super) async fn connect_from_loopback(
+    address: SocketAddr,
+    purpose: DialPurpose,
+) -> io::Result<TcpStream> {
+    if address.is_ipv4() {
+        let socket = new_socket(address, purpose)?;
+        let bound = SpareSources::lock().bind(&socket);
+        match bound {
+            Ok(()) => return dial(socket, address, purpose).await,
+            Err(error) if error.kind() == ErrorKind::AddrNotAvailable => {}
+            Err(_) => return Err(io::Error::other(NoLocalPort)),
+        }
+    }
+    connect(address, purpose).await
+}
+
+pub(super) async fn dial(
+    socket: TcpSocket,
+    address: SocketAddr,
+    purpose: DialPurpose,
+) -> io::Result<TcpStream> {
+    let stream = match purpose {
+        DialPurpose::Traffic { sizes, .. } => sizes.connect(socket, address).await?,
+        DialPurpose::PortCheck | DialPurpose::Watch => socket.connect(address).await?,
+    };
+    unless_connected_to_itself(stream, address)
 }
 
 /// If a closed port of this host is in the ephemeral range, a socket sooner or later gets it and connects to itself.
@@ -81,7 +122,7 @@ fn unless_connected_to_itself(stream: TcpStream, address: SocketAddr) -> io::Res
 }
 
 /// A socket with its options, unless only reserved descriptors are left.
-fn new_socket(address: SocketAddr, purpose: DialPurpose) -> io::Result<TcpSocket> {
+pub(super) fn new_socket(address: SocketAddr, purpose: DialPurpose) -> io::Result<TcpSocket> {
     let socket = match address {
         SocketAddr::V4(_) => TcpSocket::new_v4()?,
         SocketAddr::V6(_) => TcpSocket::new_v6()?,
@@ -90,12 +131,12 @@ fn new_socket(address: SocketAddr, purpose: DialPurpose) -> io::Result<TcpSocket
         use_all_local_ports(&SockRef::from(&socket));
     }
     match purpose {
-        DialPurpose::Traffic(_)
+        DialPurpose::Traffic { .. }
             if RESERVE.with_borrow_mut(|it| it.includes(&socket, DescriptorUse::Broker)) =>
         {
             return Err(Errno::MFILE.into());
         }
-        DialPurpose::Traffic(_) => tune(&socket)?,
+        DialPurpose::Traffic { .. } => tune(&socket)?,
         DialPurpose::PortCheck | DialPurpose::Watch => {
             SockRef::from(&socket).set_linger(Some(Duration::ZERO))?;
             #[cfg(all(target_os = "linux", not(portable)))]

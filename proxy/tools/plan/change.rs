@@ -7,7 +7,7 @@ use std::sync::Arc;
 use gate::Direction;
 use gate::policy::{Limit, Rule, Selector};
 
-use crate::services::names::without_signatures;
+use super::masked::MaskedUsers;
 use crate::services::traffic::sizes::replay::Judge;
 use crate::services::traffic::{ByDirection, Note};
 use crate::settings::cli::{self, EarlyExit, Invocation};
@@ -41,8 +41,14 @@ pub(super) struct CompiledLimits {
 
 impl PlannedChange {
     /// Fails with the errors of `--check`.
-    pub(super) fn new(process: &Process, new: &NewFile<'_>) -> Result<Self, EarlyExit> {
+    pub(super) fn new(
+        process: &Process,
+        new: &NewFile<'_>,
+        users: &MaskedUsers<'_>,
+    ) -> Result<Self, EarlyExit> {
         let NodeLimits { flags, file } = &process.limits;
+        let flags = Vec::from_iter(flags.iter().map(|flag| users.as_noted(flag)));
+        let file = file.as_ref().map(|text| Arc::from(users.as_noted(text)));
         let unusable = |fault: &dyn std::fmt::Display| {
             EarlyExit::configuration([format!(
                 "{} has limits that this sizegate cannot use: {fault}",
@@ -66,10 +72,7 @@ impl PlannedChange {
         let (mut line, _) = cli::read(kept.map(Into::into));
         line.flags.limits_file = Some(new.path.to_owned());
 
-        // The names in the notes have no signatures either.
-        let text = new.text.clone().map(|text| {
-            String::from_iter(text.split_inclusive('\n').map(without_signatures)).into()
-        });
+        let text = new.text.clone().map(|text| users.as_noted(&text).into());
         let then = CompiledLimits::new(&line, &text)?;
         Ok(Self {
             now,

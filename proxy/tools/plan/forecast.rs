@@ -19,6 +19,7 @@ use super::change::{NewFile, PlannedChange};
 use super::denied::{self, DeniedClient};
 use super::edits::{FlagEdit, edits};
 use super::hidden::{Doubts, HiddenMessages, Reach, compare};
+use super::masked::MaskedUsers;
 use super::outranked::{self, Outranking};
 use crate::services::traffic::sizes::replay::sightings;
 use crate::services::traffic::{Note, Sighting, SizeClass, smallest_similar};
@@ -108,13 +109,14 @@ pub(super) struct ForecastRow<'a> {
 
 impl<'a> Forecast<'a> {
     pub(super) fn new(file: &NewFile<'_>, processes: &'a [Process]) -> Result<Self, EarlyExit> {
+        let masked = MaskedUsers::of(processes);
         let mut groups = Vec::<NodeGroup<'_>>::new();
         for process in processes {
             match groups.iter_mut().find(|it| *it.limits == process.limits) {
                 Some(group) => group.observed.push(&process.observed),
                 None => groups.push(NodeGroup {
                     limits: &process.limits,
-                    change: PlannedChange::new(process, file)?,
+                    change: PlannedChange::new(process, file, &masked)?,
                     observed: vec![&process.observed],
                 }),
             }
@@ -140,6 +142,8 @@ impl<'a> Forecast<'a> {
         for group in &groups {
             forecast.describe(group, &sent);
         }
+        let doubts = forecast.changes.iter().filter_map(|it| masked.doubt(it));
+        forecast.doubts.extend(doubts);
         for process in processes {
             forecast.describe_state(&process.observed);
         }

@@ -20,13 +20,13 @@ use super::search::Search;
 use super::timeline::{TrafficRate, slots};
 use super::{
     ClientName, Count, DirectionReport, FullReport, LiveReport, MessageReport, OtherLimit,
-    OtherRefusal, OtherRefusals, OversizedReport, RemoteGuestReport,
+    OtherRefusal, OtherRefusals, OversizedReport,
 };
 use crate::services::names::ClientKey;
 use crate::services::traffic::sizes::replay::Judge;
 use crate::services::traffic::{
     ByDirection, ClientRow, ClientSums, Figures, Latest, MOST_CLIENTS, MOST_MESSAGES, Note,
-    NotedMessage, Peak, Peaks, ProblemKind, ProblemReport, Sums,
+    NotedMessage, Peak, Peaks, Sums,
 };
 use crate::tools::suggest::{Suggested, suggest};
 
@@ -110,7 +110,6 @@ pub(crate) fn full_report(
             received: received.0,
             clients,
         },
-        remote_guest: remote_guest(&observed.problems),
         advertises_limits,
         by_user: rows.users(),
         by_address: address_rows(&now),
@@ -299,18 +298,6 @@ fn unlisted_oversized(observed: &Observed) -> u64 {
     let all = observed.all.sent.hour.refused + observed.all.received.hour.refused;
     let listed = observed.oversized.iter().map(|it| it.message.messages);
     all.saturating_sub(listed.sum())
-}
-
-/// The problem of remote guests, which the report also has under a key of its own.
-fn remote_guest(problems: &[ProblemReport]) -> Option<RemoteGuestReport> {
-    let problem = problems
-        .iter()
-        .find(|it| it.is(&ProblemKind::RemoteGuest))?;
-    Some(RemoteGuestReport {
-        logins: problem.count,
-        peer: problem.peer?,
-        age_seconds: problem.age_seconds,
-    })
 }
 
 pub(super) fn name(key: ClientKey, peer: IpAddr) -> ClientName {

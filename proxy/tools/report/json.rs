@@ -203,9 +203,6 @@ pub struct OtherRefusal {
 pub(crate) struct FullReport {
     #[serde(flatten)]
     pub(crate) report: LiveReport,
-    /// The remote clients that a loopback broker accepted as `guest`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) remote_guest: Option<RemoteGuestReport>,
     pub(crate) problems: Vec<ProblemReport>,
     /// Whether clients are told a limit, so that some of them withhold a larger message themselves.
     #[serde(default)]
@@ -513,15 +510,4 @@ impl fmt::Display for Mark {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.serialize(f)
     }
-}
-
-/// The remote clients that a broker has accepted as `guest` because it saw a loopback address.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) struct RemoteGuestReport {
-    /// Their logins since the start.
-    pub(crate) logins: u64,
-    /// The address of the latest one.
-    pub(crate) peer: IpAddr,
-    /// The time since the latest one.
-    pub(crate) age_seconds: u64,
 }

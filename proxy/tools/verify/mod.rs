@@ -8,13 +8,9 @@
 //! | `problems` | the server | says what each problem of `top` means |
 //! | `sockets` | the command | reads the listening sockets, which would delay the server's clients |
 //! | `exposure` | the command | finds the ports among them by which a client can go around sizegate |
-//! | `guest` | the command | finds out whether a remote `guest` is an ordinary user |
-//! | `anonymous` | the command | finds out whether a remote MQTT client without a name has become `guest` |
 
-mod anonymous;
 mod exposure;
 mod files;
-mod guest;
 mod limits;
 mod problems;
 mod site;
@@ -76,7 +72,8 @@ pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
 
     let mut checks = site.checks;
     if site.version.is_none() {
-        let text = "the running sizegate is too old to check certificates, remote guests and exemptions for everybody";
+        let text =
+            "the running sizegate is too old to check certificates and exemptions for everybody";
         checks.push(
             CheckTopic::Limits
                 .unknown(text)
@@ -91,9 +88,6 @@ pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
             // In a pod, sizegate may have the broker's Unix account.
             listening.retain(|socket| !site.own_ports.iter().any(|own| socket.is_at(*own)));
             let brokers = sockets::locate(&site.upstreams);
-            guest::accept_at_mosquitto(&mut checks, &brokers, |address| {
-                inodes.get(exposure::serving(address, &listening)?).copied()
-            });
             checks.extend(exposure::checks(
                 &brokers,
                 &listening,
@@ -107,9 +101,15 @@ pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
         ),
     }
 
-    checks.extend(site.anonymous.checks(&inodes.unwrap_or_default()));
-    if args.allow_guest {
-        guest::accept(&mut checks, "--allow-guest accepts that");
+    if site.are_guests_local {
+        let text = "with --all-clients-local, a remote client has the rights of a local one, such as RabbitMQ's login as guest";
+        checks.push(match args.allow_guest {
+            true => CheckTopic::Logins.note(format!("{text}; --allow-guest accepts that")),
+            false => CheckTopic::Logins.fail(
+                text,
+                "Remove that flag. If the broker grants nothing to local clients, run verify with --allow-guest.",
+            ),
+        });
     }
     checks.extend(site.default_drain.map(drain_note));
     checks.push(

@@ -15,22 +15,31 @@ pub(super) fn check(
     use ProblemKind::*;
 
     match kind {
-        RemoteGuest => Some(CheckTopic::Logins.fail(
-            format!("the broker has accepted a remote guest from {}, which it saw as a local client", problem.peer?),
-            "For RabbitMQ, add --local-user guest, or delete that user, and then restart sizegate. If guest is meant for remote clients, run verify with --allow-guest.",
-        )),
         UncheckedWebSocket => {
             let policy = &settings.policy;
-            let is_still_forwarded = settings.amqp10.on_opaque == OnUnknown::Forward || policy.only_observes() || policy.mode() == Mode::DryRun;
-            is_still_forwarded.then(|| CheckTopic::Limits.fail("a WebSocket client was forwarded unread", sentence(&problem.text)))
+            let is_still_forwarded = settings.amqp10.on_opaque == OnUnknown::Forward
+                || policy.only_observes()
+                || policy.mode() == Mode::DryRun;
+            is_still_forwarded.then(|| {
+                CheckTopic::Limits.fail(
+                    "a WebSocket client was forwarded unread",
+                    sentence(&problem.text),
+                )
+            })
         }
-        OtherAddress => Some(CheckTopic::OtherPorts.unknown(format!("the broker has named another address, {}", problem.text))),
+        OtherAddress => Some(CheckTopic::OtherPorts.unknown(format!(
+            "the broker has named another address, {}",
+            problem.text
+        ))),
         // The check of that broker weighs it.
         Mismatch { .. } => None,
         // No verdict depends on the state.
         StateNotSaved => None,
         // The files and their dates are checked as they are now.
-        LimitsNotReloaded | CertificatesNotReloaded | CertificateExpired | CertificateExpiresSoon => None,
+        LimitsNotReloaded
+        | CertificatesNotReloaded
+        | CertificateExpired
+        | CertificateExpiresSoon => None,
         // These pass only while no limit is enforced, which fails by itself.
         UnknownForwarded | Malformed | ControlOversize => None,
         // These load the broker, but within the limits.
@@ -38,6 +47,8 @@ pub(super) fn check(
         // These are the broker's own decisions, or follow from a refusal.
         BrokerRefusedLogin | Blocked | DroppedAfterDetach => None,
         // These concern clients, and let nothing past the limits.
-        ClientRejected | Ceiling | Tls | LoginRefused | Denied | WouldBeDenied | Unresponsive | Evicted | LeftAtDelivery | JobKept | MissedRefusal | OneAddress | Quota(_) | MemoryShort | MemoryNearHigh => None,
+        ClientRejected | Ceiling | Tls | LoginRefused | Denied | WouldBeDenied | Unresponsive
+        | Evicted | LeftAtDelivery | JobKept | MissedRefusal | OneAddress | Quota(_)
+        | MemoryShort | MemoryNearHigh => None,
     }
 }

@@ -10,7 +10,6 @@ use gate::policy::{Direction, Policy};
 use gate::protocols::OnUnknown;
 use serde::{Deserialize, Serialize};
 
-use super::anonymous::AnonymousLogins;
 use super::{Check, CheckTopic, Status, files, limits, problems, sentence};
 use crate::services::blocking::{BlockingError, run_blocking};
 use crate::services::brokers::{BrokerState, BrokerStates, Conflict, RepeatedCut, RuleUse};
@@ -31,6 +30,8 @@ pub(crate) struct Site {
     pub(crate) tls: TlsFiles,
     /// The command line, if it names a limits file.
     pub(crate) line: Option<Arc<Invocation>>,
+    /// Whether `--all-clients-local` is set without `--local-user`.
+    pub(crate) are_guests_local: bool,
     /// The upstreams that cannot tell clients with a certificate from others.
     pub(crate) blind_upstreams: Vec<String>,
     /// The time of the drain, unless the operator has chosen it.
@@ -48,7 +49,7 @@ pub(super) struct SiteReport {
     pub(super) upstreams: BTreeSet<String>,
     pub(super) own_ports: Vec<SocketAddr>,
     #[serde(default)]
-    pub(super) anonymous: AnonymousLogins,
+    pub(super) are_guests_local: bool,
     /// The command makes this check, because an older one could not read its topic.
     #[serde(default)]
     pub(super) default_drain: Option<Duration>,
@@ -122,7 +123,7 @@ impl Site {
             checks,
             upstreams: upstreams.map(ToString::to_string).collect(),
             own_ports: listen.chain(&self.operator_ports).copied().collect(),
-            anonymous: AnonymousLogins::of(brokers),
+            are_guests_local: self.are_guests_local,
             default_drain: self.default_drain,
         }
     }

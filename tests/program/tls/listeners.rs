@@ -187,3 +187,50 @@ fn check_shows_each_listener_and_names_each_mistake() {
         );
     }
 }
+
+#[test]
+fn no_listener_becomes_a_way_around_client_certificates_by_accident() {
+    let certificates = Certificates::new();
+    let (both, ca) = (
+        "--listen tcp://:1883 --listen tls://:8883",
+        "--tls-client-ca @ca.crt",
+    );
+    let added = "--listen :8883 --listen wss://:8084 --upstream :1884 --upstream :1885";
+    for (line, error) in [
+        (
+            format!("{both} {ca} --upstream :1884"),
+            Some("one --upstream for each --listen"),
+        ),
+        (
+            format!("{both} {ca} --upstream :1884 --upstream :1884"),
+            None,
+        ),
+        (
+            format!("{both} {ca} --upstream :1884 --send-proxy-protocol v2"),
+            None,
+        ),
+        (format!("{both} --upstream :1884"), None),
+        (
+            format!("{added} {ca}"),
+            Some("tls://:8883 demands client certificates"),
+        ),
+        (
+            format!(
+                "{added} --tls-client-ca 0.0.0.0:8084={}",
+                certificates.file("ca.crt")
+            ),
+            None,
+        ),
+    ] {
+        let line = format!("--check --tls-cert @server.crt --tls-key @server.key {line}");
+        let words = Vec::from_iter(line.clone().leak().split(' '));
+        let output = program().args(certificates.flags(&words)).output().unwrap();
+        let printed = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(
+            output.status.success(),
+            error.is_none(),
+            "{line}: {printed}"
+        );
+        assert!(printed.contains(error.unwrap_or_default()), "{printed}");
+    }
+}

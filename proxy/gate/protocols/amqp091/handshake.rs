@@ -147,9 +147,11 @@ impl Connection {
         let mechanism = String::from_utf8_lossy(start_ok.mechanism);
         self.guard
             .log_in(&Login::sasl(&mechanism, start_ok.response))?;
-        // Brokers of this protocol follow RabbitMQ.
-        self.guard.broker_is_rabbitmq();
-        Ok(())
+        // Only a client that does not wait for connection.start gets here. Its login is then read again.
+        match self.guard.awaits_product() && self.sides.broker.layer == Layer::Header {
+            true => Err(Halt::Wait),
+            false => Ok(()),
+        }
     }
 }
 

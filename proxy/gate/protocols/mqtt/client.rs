@@ -171,7 +171,12 @@ pub(super) fn log_in(
         (Some(_), None) => login,
         _ => login.unverified(),
     };
-    guard.log_in(&login.with_password(password.unwrap_or_default()))
+    let password = password.unwrap_or_default();
+    let result = guard.log_in(&login.with_password(password));
+    if password.is_empty() {
+        guard.names_mut().mask_bare_user();
+    }
+    result
 }
 
 /// The name of the client's own limit in the log.

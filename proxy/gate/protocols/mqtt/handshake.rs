@@ -40,6 +40,7 @@ impl Connection {
         // the broker's answer. The version is in the first bytes, so a refusal can have the right format.
         self.client = Some(Client::unread(start.version.unwrap_or(Version::V3)));
         self.guard.check_unreadable(Side::Client)?;
+        self.guard.forward_unread_login()?;
         self.guard.control(Side::Client, len, limit, recorder)?;
         self.guard.identify();
         self.guard.admit_no_more();

@@ -74,7 +74,7 @@ impl Connection {
     pub(super) fn broker_knows_qos_2(&mut self) {
         self.broker_qos_2 = BrokerQos2::Known;
         let releases = self.guard.settings().doubted_releases();
-        releases.forget(&self.guard.verified_identity());
+        releases.set_capable(self.guard.sockets.broker_key);
     }
 
     /// At the end of the connection, records whether the broker has left a PUBREL unanswered.
@@ -92,6 +92,8 @@ impl Connection {
             return false;
         }
         let releases = self.guard.settings().doubted_releases();
-        !self.guard.only_observes() && releases.is_withheld(&self.guard.verified_identity(), id)
+        !self.guard.only_observes()
+            && !releases.is_capable(self.guard.sockets.broker_key)
+            && releases.is_withheld(&self.guard.verified_identity(), id)
     }
 }

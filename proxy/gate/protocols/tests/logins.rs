@@ -6,7 +6,7 @@ use super::words::{
 };
 use crate::contract::LoginRefusal::{self, LocalUser, NoUser, Unreadable};
 use crate::contract::Side::{Broker, Client};
-use crate::contract::{Ending, LoginOutcome, Reason};
+use crate::contract::{BrokerView, Ending, LoginOutcome, Reason};
 use crate::policy::Mode;
 use crate::protocols::mqtt::VhostSource;
 use crate::protocols::tests::support::{Terms, TestGate};
@@ -53,19 +53,6 @@ fn a_local_missing_or_unreadable_user_is_not_authorized_in_any_mode() {
 }
 
 #[test]
-fn an_mqtt_login_has_no_name_despite_a_certificate_that_only_sizegate_sees() {
-    for (user, subject, expected) in [
-        ("", None, true),
-        ("", Some("CN=alice"), true),
-        ("alice", None, false),
-    ] {
-        let mut gate = accepted(Terms::DEFAULT.subject(subject), "mqtt", user);
-        assert_eq!(gate.login_outcome(), Some(LoginOutcome::Accepted));
-        assert_eq!(gate.login.unwrap().is_nameless, expected);
-    }
-}
-
-#[test]
 fn other_users_and_loopback_clients_are_accepted() {
     for protocol in ALL {
         let outcome = |terms, user| accepted(terms, protocol, user).login_outcome();
@@ -73,7 +60,7 @@ fn other_users_and_loopback_clients_are_accepted() {
         for peer in ["127.0.0.2", "::1", "::ffff:127.0.0.1"] {
             assert_eq!(
                 outcome(LOCAL.peer(peer), "guest"),
-                Some(LoginOutcome::AcceptedAsGuest)
+                Some(LoginOutcome::Accepted)
             );
         }
     }
@@ -182,17 +169,6 @@ fn an_amqp10_client_cannot_skip_sasl() {
 }
 
 #[test]
-fn a_guest_that_leaves_before_its_connack_is_noticed() {
-    let mut gate = Terms::DEFAULT.open("mqtt");
-    gate.forwards(
-        Client,
-        [login("mqtt", "/:guest"), packet(0xE0, b"")].concat(),
-    );
-    gate.forwards(Broker, b"\x20\x02\0\0");
-    assert_eq!(gate.login_outcome(), Some(LoginOutcome::AcceptedAsGuest));
-}
-
-#[test]
 fn another_frame_in_place_of_the_login_passes_only_without_local_users() {
     let unknown_sasl = b"\0\0\0\x0C\x02\x01\0\0\0\x53\x4F\x45".to_vec();
     for (protocol, input, why) in [
@@ -211,4 +187,57 @@ fn a_refused_login_gets_no_outcome_if_the_broker_has_declined_sasl() {
     gate.forwards(Client, SASL_HEADER);
     gate.forwards(Broker, AMQP10_HEADER);
     assert_eq!(refuses(gate, &login("amqp10", "guest"), LocalUser), "");
+}
+
+/// A connection.start of this version of RabbitMQ.
+fn start_of_rabbitmq(version: &str) -> Vec<u8> {
+    use wire::amqp091::{long, method, short};
+    let field = |name, text: &str| [short(name), vec![b'S'], long(text.as_bytes())].concat();
+    let table = long(&[field("product", "RabbitMQ"), field("version", version)].concat());
+    method(
+        0,
+        (10, 10),
+        &[&[0, 9], &table, &long(b"PLAIN"), &long(b"en_US")],
+    )
+}
+
+#[test]
+fn an_old_rabbitmq_gets_no_login_that_may_be_guest_s_in_any_mode() {
+    let hidden = b"\x01xZ\x05LOGINS\0\0\0\x05guest";
+    let usual = Terms::DEFAULT.view(BrokerView::OnLoopback);
+    for terms in [usual, usual.limits([0, 0]), usual.mode(Mode::DryRun)] {
+        let greeted = |version| {
+            let mut gate = terms.open("amqp091");
+            gate.forwards(Client, wire::amqp091::HEADER);
+            gate.forwards(Broker, start_of_rabbitmq(version));
+            gate
+        };
+        for input in [
+            login("amqp091", "guest"),
+            sasl("amqp091", "ANONYMOUS", b""),
+            sasl("amqp091", "AMQPLAIN", hidden),
+        ] {
+            refuses(greeted("4.2.5"), &input, LoginRefusal::SeemsLocal);
+            greeted("4.2.6").forwards(Client, &input);
+        }
+        greeted("4.2.5").forwards(Client, login("amqp091", "alice"));
+        greeted("4.2.5").forwards(Client, sasl("amqp091", "EXTERNAL", b""));
+
+        // Bytes that cannot be read may hide the login.
+        let mut gate = greeted("4.2.5");
+        gate.feed(Client, malformed("amqp091"));
+        assert!(!gate.sent_to(Broker).ends_with(malformed("amqp091")));
+    }
+}
+
+#[test]
+fn a_guest_that_does_not_wait_for_the_broker_s_greeting_is_made_to() {
+    for (version, passes) in [("4.2.5", false), ("4.2.6", true)] {
+        let mut gate = Terms::DEFAULT.view(BrokerView::OnLoopback).open("amqp091");
+        gate.forwards(Client, wire::amqp091::HEADER);
+        gate.feed(Client, &login("amqp091", "guest"));
+        gate.sends_nothing();
+        gate.feed(Broker, &start_of_rabbitmq(version));
+        assert_eq!(gate.sent_to(Broker) == login("amqp091", "guest"), passes);
+    }
 }

@@ -228,32 +228,3 @@ fn an_issued_certificate_logs_in_unless_it_names_a_local_user() {
         guard(local(Issuer::None), Some("CN=camera")).log_in(&Login::sasl("EXTERNAL", b""));
     assert_eq!(result, Err(Breach::Login(Unreadable)));
 }
-
-#[test]
-fn only_a_certificate_that_reaches_the_broker_names_an_mqtt_login() {
-    for (issuer, is_broker_plain, is_nameless) in [
-        (Issuer::Present, false, false),
-        (Issuer::Present, true, true),
-        (Issuer::None, false, true),
-    ] {
-        let opening = Opening {
-            settings: &Arc::new(Settings::new(policy_with(&[], issuer))),
-            peer: [192, 0, 2, 1].into(),
-            server_name: None,
-            subject: Some("CN=camera"),
-        };
-        let sockets = crate::contract::SocketFacts {
-            is_broker_plain,
-            ..Default::default()
-        };
-        let grammar = Grammar {
-            addresses: AddressSyntax::Topic,
-            repeats_login: false,
-            takes_over: true,
-        };
-
-        let mut guard = Guard::new(&opening, sockets, grammar);
-        guard.log_in(&Login::anonymous()).unwrap();
-        assert_eq!(guard.is_nameless(), is_nameless);
-    }
-}

@@ -17,10 +17,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
-use tracing::warn;
 
 use self::loops::{FLOOD_RATE, Loop, LoopKind};
-use super::ProblemKind::{self, Blocked, BrokerRefusedLogin, DroppedAfterDetach, RemoteGuest};
+use super::ProblemKind::{self, Blocked, BrokerRefusedLogin, DroppedAfterDetach};
 use crate::services::lock::lock;
 use crate::services::names::{
     ConnectionFields, bounded, claimed_client, names, without_signatures,
@@ -200,7 +199,7 @@ impl ProblemReport {
 
     /// Whether it concerns the configuration, and so does not pass by itself.
     pub(crate) fn is_lasting(&self) -> bool {
-        self.peer.is_none() || self.is(&RemoteGuest)
+        self.peer.is_none()
     }
 
     /// The id of its latest client, unless that is the client's only name.
@@ -210,7 +209,7 @@ impl ProblemReport {
     }
 
     fn is_like(&self, other: &Self) -> bool {
-        let spans_peers = self.client.is_some() || self.is_denial() || self.is(&RemoteGuest);
+        let spans_peers = self.client.is_some() || self.is_denial();
         (&self.kind, &self.client, &self.text) == (&other.kind, &other.client, &other.text)
             && self.vhost == other.vhost
             && (spans_peers || self.peer == other.peer)
@@ -419,21 +418,6 @@ impl ProblemList {
         is_due
     }
 
-    /// Records a remote client that the broker has accepted as `guest` because it saw a loopback address, and logs
-    /// it if a warning is due. All such clients are one problem.
-    pub(crate) fn add_remote_guest(&self, fields: &ConnectionFields<'_>) {
-        let guest = ProblemReport {
-            peer: Some(fields.peer.ip()),
-            ..ProblemReport::new(RemoteGuest.name(), "add --local-user guest")
-        };
-
-        if self.count(RemoteGuest, guest) {
-            let (connection, peer, protocol) = (fields.connection, fields.peer, fields.protocol);
-            let hint = "the broker sees all clients as local; add --local-user guest";
-            warn!(connection, %peer, protocol, user = "guest", hint, "{RemoteGuest}");
-        }
-    }
-
     /// Replaces all problems of a kind that concerns no client.
     pub(crate) fn replace(&self, kind: &ProblemKind, errors: impl Iterator<Item = String>) {
         let errors: Vec<_> = errors.take(MAX_OF_KIND).collect();
@@ -445,7 +429,7 @@ impl ProblemList {
         }
     }
 
-    /// A remote guest, the problems without a client, and then all others, the newest first.
+    /// The problems without a client, and then all others, the newest first.
     pub(crate) fn report(&self) -> Vec<ProblemReport> {
         let mut problems = Vec::new();
         for problem in self.current().iter().rev() {
@@ -459,7 +443,7 @@ impl ProblemList {
             problems.push(report);
         }
 
-        problems.sort_by_key(|it| (!it.is(&RemoteGuest), it.peer.is_some()));
+        problems.sort_by_key(|it| it.peer.is_some());
         problems
     }
 

@@ -157,8 +157,8 @@ fn every_violation_is_reported() {
             "--listen \"127.0.0.1:1884\": expected an address that --listen 0.0.0.0:1884 does not use",
         ),
         (
-            "--listen [::]:1884 --listen 0.0.0.0:1884 --upstream broker:1883",
-            "--listen \"0.0.0.0:1884\": expected an address that --listen [::]:1884 does not use",
+            "--listen [::]:1884 --listen [::1]:1884 --upstream broker:1883",
+            "--listen \"[::1]:1884\": expected an address that --listen [::]:1884 does not use",
         ),
         (
             "--listen 127.0.0.1:1884 --upstream 127.0.0.1:1884",

@@ -47,7 +47,10 @@ async fn client(name: &Arc<BrokerName>) -> (Option<u16>, u128) {
             port => Ok(port),
         }
     };
-    let purpose = DialPurpose::Traffic(Default::default());
+    let purpose = DialPurpose::Traffic {
+        sizes: Default::default(),
+        remote_at: None,
+    };
     let result = timeout(Duration::from_secs(4), name.connect(purpose, open)).await;
     (
         result.ok().and_then(Result::ok),

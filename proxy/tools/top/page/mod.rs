@@ -6,8 +6,6 @@
 
 mod document;
 
-use std::net::{IpAddr, Ipv6Addr};
-
 use http_body_util::Full;
 use hyper::body::Bytes;
 use hyper::header::{
@@ -40,8 +38,7 @@ pub(crate) async fn serve_facts(listener: TcpListener, facts: Facts) {
 }
 
 async fn respond<B>(request: &Request<B>, facts: Facts) -> Response<Full<Bytes>> {
-    let host = request.headers().get(HOST).and_then(|it| it.to_str().ok());
-    if !host.is_some_and(is_address) {
+    if !request.headers().get(HOST).is_some_and(http::is_address) {
         return text(
             StatusCode::FORBIDDEN,
             "open this page by the IP address of its host, or as localhost",
@@ -64,19 +61,6 @@ async fn respond<B>(request: &Request<B>, facts: Facts) -> Response<Full<Bytes>>
             }
         }
         _ => text(StatusCode::NOT_FOUND, "not found"),
-    }
-}
-
-/// Whether a Host header contains an IP address or `localhost`, with or without a port.
-fn is_address(host: &str) -> bool {
-    let name = match host.rsplit_once(':') {
-        Some((name, port)) if port.bytes().all(|it| it.is_ascii_digit()) => name,
-        _ => host,
-    };
-    let v6 = name.strip_prefix('[').and_then(|it| it.strip_suffix(']'));
-    match v6 {
-        Some(v6) => v6.parse::<Ipv6Addr>().is_ok(),
-        None => name.eq_ignore_ascii_case("localhost") || name.parse::<IpAddr>().is_ok(),
     }
 }
 

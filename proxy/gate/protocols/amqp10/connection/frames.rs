@@ -67,6 +67,11 @@ impl Connection {
             // Nothing may follow a close (AMQP 1.0 §2.4.3).
             Layer::Closed if !self.guard.only_observes() => return Err(Halt::drop(input.len())),
             Layer::Opaque | Layer::Closed => return Ok(input.len()),
+            Layer::Opened
+                if from == Side::Client && self.guard.awaits_product() && !input.is_empty() =>
+            {
+                return Err(Halt::Wait);
+            }
             Layer::Sasl | Layer::Open | Layer::Opened => {}
         }
 

@@ -13,6 +13,7 @@ use crate::contract::{Ending, LoginRefusal, Reason, Recorder, Side};
 use crate::guard::Login;
 use crate::protocols::OnUnknown;
 use crate::quirks::amqp10_brokers::{BrokerKind, may_ignore_early_begin};
+use crate::quirks::local_trust::LocalTrust;
 use crate::walk::{FrameHandler, arrived};
 
 /// The choices of a handshake that its later frames depend on.
@@ -44,6 +45,7 @@ impl Connection {
             Protocol::Amqp10 => {
                 if from == Side::Client {
                     self.guard.check_logged_in()?;
+                    self.guard.skip_login();
                 }
                 Layer::Open
             }
@@ -141,8 +143,11 @@ impl Connection {
                 }
                 encode::sasl_outcome(out, SASL_AUTH);
             }
-            (Layer::Header, Layer::Header) => {
-                out.extend(ProtocolHeader::AMQP.octets());
+            (Layer::Header, broker @ Layer::Header)
+            | (Layer::Open | Layer::Opened, broker @ Layer::Open) => {
+                if broker == Layer::Header {
+                    out.extend(ProtocolHeader::AMQP.octets());
+                }
                 let open = Open {
                     container_id: "sizegate",
                     hostname: None,
@@ -179,6 +184,10 @@ impl Connection {
     /// Reads an open: the names of the client, and the largest frame that each side accepts.
     pub(super) fn open(&mut self, from: Side, body: &Performative<'_>) -> Result<(), Halt> {
         let open = body.open()?;
+        // The client gets sizegate's open in place of the broker's, so that it reads the refusal with it.
+        if from == Side::Broker {
+            self.guard.set_trust(LocalTrust::of_open(body))?;
+        }
         let peer = self.sides.of_mut(from);
         peer.layer = Layer::Opened;
         peer.max_frame_size = Some(open.max_frame_size);

@@ -69,7 +69,9 @@ fn a_broker_that_has_sent_a_pubrec_gets_the_pubrel_of_each_allowed_message() {
     let mut gate = resume(&settings);
     gate.forwards(Client, publish_of(V311, 2, 7, 50));
     gate.forwards(Broker, ack(0x50, 7));
-    assert!(!release(resume(&settings), 7));
+    // Neither further breaks change that, nor a refusal whose identifier the client has used again at another sizegate.
+    resume(&settings).drops(Client, publish_of(V311, 2, 7, 200));
+    assert_eq!([(); 5].map(|()| release(resume(&settings), 7)), [false; 5]);
 }
 
 #[test]

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 pub(crate) use self::harness::Harness;
 use crate::contract::{
-    Ending, Escalation, GateEvent, Hints, LoginOutcome, LoginReport, Meter, Notice, Recorder,
-    Refusal, RelayGate, Report, ShutdownCommand, Side, SocketFacts, Step, TableGrowth,
+    BrokerView, Ending, Escalation, GateEvent, Hints, LoginOutcome, LoginReport, Meter, Notice,
+    Recorder, Refusal, RelayGate, Report, ShutdownCommand, Side, SocketFacts, Step, TableGrowth,
 };
 use crate::internal::{
     ALL_PROTOCOLS, AmqpSize, ClientRule, ClientRules, JudgedMessage, Observer, PolicyOptions,
@@ -50,6 +50,7 @@ pub(crate) struct Terms {
     pub(crate) may_change: bool,
     /// Whether the client has paused before its first bytes.
     pub(crate) has_paused: bool,
+    pub(crate) view: BrokerView,
 }
 
 /// Writes a method for each field that returns the terms with another value.
@@ -82,6 +83,7 @@ impl Terms {
         local_users: &'static [&'static str],
         may_change: bool,
         has_paused: bool,
+        view: BrokerView,
     }
 
     /// A limit of 100 bytes in both directions.
@@ -106,6 +108,7 @@ impl Terms {
         local_users: &[],
         may_change: false,
         has_paused: false,
+        view: BrokerView::Harmless,
     };
 
     pub(crate) fn settings(&self) -> Arc<Settings> {
@@ -163,6 +166,7 @@ impl Terms {
         let protocol = ALL_PROTOCOLS.iter().find(|known| known.name == protocol);
         let sockets = SocketFacts {
             has_client_paused: self.has_paused,
+            broker_view: self.view,
             ..SocketFacts::default()
         };
         let gate = (protocol.expect("a protocol").open)(&self.opening(settings), sockets);

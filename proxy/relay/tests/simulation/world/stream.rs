@@ -156,8 +156,8 @@ impl Socket for TestStream {
         self.socket.as_ref()?.disconnect_reason()
     }
 
-    fn is_from_loopback(&self) -> bool {
-        false
+    fn loopback_ends(&self) -> crate::transport::LoopbackEnds {
+        Default::default()
     }
 
     fn status(&self) -> TcpStatus {

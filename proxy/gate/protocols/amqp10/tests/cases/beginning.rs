@@ -90,24 +90,64 @@ fn a_session_may_begin_on_a_channel_whose_end_the_broker_has_not_answered() {
 }
 
 #[test]
-fn guest_is_an_ordinary_user_of_artemis_and_broker_j() {
-    use crate::contract::LoginOutcome::{Accepted, AcceptedAsGuest};
-    for (product, expected) in [
-        ("RabbitMQ", AcceptedAsGuest),
-        ("new", AcceptedAsGuest),
-        ("apache-activemq-artemis", Accepted),
-        ("qpid", Accepted),
+fn a_possible_guest_goes_on_only_at_a_broker_that_can_tell_that_it_is_remote() {
+    use crate::contract::BrokerView::{FromLoopback, Harmless, OnLoopback};
+    use crate::contract::{LoginOutcome, LoginRefusal};
+
+    let from_loopback = FromLoopback(Default::default());
+    let product = |name| hello_with("product", &text(name));
+    // Whether guest is refused, and whether a client without a name is.
+    for (open, view, are_refused) in [
+        (hello_of_rabbitmq("4.2.5"), OnLoopback, [true, true]),
+        (hello_of_rabbitmq("4.2.5"), Harmless, [false, false]),
+        (hello_of_rabbitmq("4.2.6"), OnLoopback, [false, false]),
+        (hello_of_rabbitmq("4.2.6"), from_loopback, [true, true]),
+        (product("new"), OnLoopback, [false, false]),
+        (product("new"), from_loopback, [true, false]),
+        (
+            product("apache-activemq-artemis"),
+            from_loopback,
+            [false, false],
+        ),
+        (product("qpid"), from_loopback, [false, false]),
     ] {
-        let mut raw = Raw::new(Terms::USUAL);
-        for side in SIDES {
-            raw.passes(side, &ProtocolHeader::SASL.octets());
+        for (login, is_refused) in [
+            (Some(("PLAIN", "\0guest\0guest")), are_refused[0]),
+            (Some(("ANONYMOUS", "")), are_refused[1]),
+            (None, are_refused[1]),
+            (Some(("PLAIN", "\0alice\0secret")), false),
+            (Some(("CRAM-MD5", "")), false),
+        ] {
+            let mut raw = Raw::new(Terms::USUAL);
+            assert!(raw.gate.gate.admits_at(view));
+            if let Some((mechanism, message)) = login {
+                for side in SIDES {
+                    raw.passes(side, &ProtocolHeader::SASL.octets());
+                }
+                let message = Some(message.as_bytes());
+                let init = written(|out| encode::sasl_init(out, mechanism, message, None));
+                raw.passes(Side::Client, &init);
+                raw.passes(Side::Broker, &written(|out| encode::sasl_outcome(out, 0)));
+            }
+            raw.passes(Side::Client, &hello(None, None));
+            let begin = begin(CLIENT, None, 100);
+            raw.sends(Side::Client, &begin);
+            raw.sends(Side::Broker, &open);
+
+            let case = format!("{} {view:?} {login:?}", open.escape_ascii());
+            let refused = LoginOutcome::Refused(LoginRefusal::SeemsLocal);
+            assert_eq!(
+                raw.gate.login_outcome() == Some(refused),
+                is_refused,
+                "{case}"
+            );
+            assert_eq!(
+                raw.received(Side::Broker).starts_with(&begin),
+                !is_refused,
+                "{case}"
+            );
+            let answer = raw.received(Side::Client).escape_ascii().to_string();
+            assert_eq!(answer.contains("unauthorized-access"), is_refused, "{case}");
         }
-        let init = written(|out| encode::sasl_init(out, "PLAIN", Some(b"\0guest\0guest"), None));
-        raw.passes(Side::Client, &init);
-        raw.passes(Side::Broker, &written(|out| encode::sasl_outcome(out, 0)));
-        raw.passes(Side::Client, &hello(None, None));
-        assert_eq!(raw.gate.login_outcome(), None);
-        raw.passes(Side::Broker, &hello_with("product", &text(product)));
-        assert_eq!(raw.gate.login_outcome(), Some(expected), "{product}");
     }
 }

@@ -1,0 +1,155 @@
+//! Which address a broker on loopback sees of a remote client. A client that dials the host's own address is remote.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::process::Command;
+
+use crate::support::mqtt::{Connect, Version::V311};
+use crate::support::network::{BROKER, BROKER_V6, isolated};
+use crate::support::{FakeBroker, Peer, Sidecar, field, pass};
+
+const LOCALHOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
+
+fn login(user: Option<&str>) -> Vec<u8> {
+    Connect {
+        user,
+        ..Connect::new(V311, "")
+    }
+    .encode()
+}
+
+fn start(broker: &FakeBroker, flags: &[&str]) -> Sidecar {
+    Sidecar::start(
+        broker.address,
+        &[&["--listen", "[::]:1883"], flags].concat(),
+    )
+}
+
+/// The source that the broker sees, and both ends of the connection.
+fn accepted(broker: &FakeBroker, at: IpAddr, user: Option<&str>) -> (IpAddr, [Peer; 2]) {
+    let mut client = Peer::connect((at, 1883).into());
+    client.send(login(user));
+    let mut broker = first_with_bytes(broker);
+    broker.expect(login(user), "CONNECT");
+    pass(&mut broker, &mut client, V311.connack(), "CONNACK");
+    (broker.socket().peer_addr().unwrap().ip(), [client, broker])
+}
+
+/// The broker of a refused client gets a connection without a byte.
+fn first_with_bytes(broker: &FakeBroker) -> Peer {
+    let mut peers = std::iter::repeat_with(|| broker.accept());
+    let has_bytes = |peer: &Peer| peer.socket().peek(&mut [0]).is_ok_and(|count| count > 0);
+    peers.find(has_bytes).unwrap()
+}
+
+fn expect_refused(at: IpAddr, user: Option<&str>) {
+    let mut client = Peer::connect((at, 1883).into());
+    client.send([login(user), b"\x30\x04\0\x01tm".to_vec()].concat());
+    client.expect([0x20, 2, 0, 5], "not authorized");
+    client.expect_eof("after the refusal");
+}
+
+fn is_spare(source: IpAddr) -> bool {
+    source.is_loopback() && source != LOCALHOST
+}
+
+fn run(line: &str) {
+    let status = Command::new("sh").args(["-c", line]).status().unwrap();
+    assert!(status.success(), "{line}");
+}
+
+#[test]
+fn only_a_local_client_comes_from_loopback_unless_all_are_to() {
+    isolated(|| {
+        let broker = FakeBroker::start();
+        for (flag, seen) in [("--dry-run", BROKER), ("--all-clients-local", LOCALHOST)] {
+            let _sidecar = start(&broker, &[flag]);
+            for user in [None, Some("guest"), Some("alice")] {
+                assert_eq!(accepted(&broker, LOCALHOST, user).0, LOCALHOST);
+                assert_eq!(accepted(&broker, BROKER, user).0, seen);
+                assert_eq!(accepted(&broker, BROKER_V6, user).0, seen);
+            }
+        }
+    });
+}
+
+#[test]
+fn a_proxy_header_says_who_is_remote_unless_another_host_claims_loopback() {
+    isolated(|| {
+        let broker = FakeBroker::start();
+        let flags = [
+            "--proxy-protocol-from=0.0.0.0/0",
+            "--send-proxy-protocol=v1",
+        ];
+        let _sidecar = start(&broker, &flags);
+        for (at, claimed, seen) in [
+            (LOCALHOST, "192.0.2.7", BROKER),
+            (BROKER, "127.0.0.1", BROKER),
+            (LOCALHOST, "127.0.0.1", LOCALHOST),
+        ] {
+            let header = format!("PROXY TCP4 {claimed} 192.0.2.1 1000 1883\r\n");
+            let mut client = Peer::connect((at, 1883).into());
+            client.send([header.as_bytes(), &login(None)].concat());
+            let mut broker = broker.accept();
+            broker.expect(&header, "the header");
+            assert_eq!(broker.socket().peer_addr().unwrap().ip(), seen);
+        }
+    });
+}
+
+#[test]
+fn behind_a_firewall_ordinary_users_get_in_and_possible_guests_do_not() {
+    // The first is the rule of a Kubernetes node.
+    for rule in [
+        "-m conntrack ! --ctstate RELATED,ESTABLISHED,DNAT -j DROP",
+        "-p tcp -j REJECT --reject-with tcp-reset",
+    ] {
+        isolated(|| {
+            run(&format!(
+                "iptables -w -A INPUT ! -s 127.0.0.0/8 -d 127.0.0.0/8 {rule}"
+            ));
+            let broker = FakeBroker::start();
+            let sidecar = start(&broker, &["--dry-run"]);
+            for user in [None, Some("guest"), Some("shop:guest")] {
+                expect_refused(BROKER, user);
+            }
+            assert!(is_spare(accepted(&broker, BROKER, Some("alice")).0));
+            assert_eq!(accepted(&broker, LOCALHOST, None).0, LOCALHOST);
+            for (message, count) in [("source address blocked", 1), ("login refused", 3)] {
+                let hint = field(&sidecar.nth_line(message, count), "hint");
+                assert!(hint.contains("--all-clients-local"), "{hint}");
+            }
+        });
+    }
+}
+
+#[test]
+fn beyond_the_ephemeral_ports_a_login_passes_if_the_broker_has_accepted_its_like() {
+    isolated(|| {
+        let broker = FakeBroker::start();
+        let _sidecar = start(&broker, &[]);
+        run("echo 61000 61007 >/proc/sys/net/ipv4/ip_local_port_range");
+        // The test's own connections need ports too, so it dials two addresses that lead to one source.
+        let mut fleet = Vec::from_iter([BROKER_V6; 8].map(|at| accepted(&broker, at, None)));
+        assert!(fleet.iter().all(|(source, _)| *source == BROKER));
+        fleet.extend([None, Some("alice")].map(|user| accepted(&broker, BROKER, user)));
+        assert!(fleet[8..].iter().all(|(source, _)| is_spare(*source)));
+        expect_refused(BROKER, Some("guest"));
+        broker.accept().expect_gone("no byte of a refused login");
+    });
+}
+
+#[test]
+fn listeners_for_both_families_share_a_port() {
+    isolated(|| {
+        let broker = FakeBroker::start();
+        for mode in ["--on-broker-down=wait", "--on-broker-down=refuse"] {
+            let sidecar = start(&broker, &["--listen", ":1883", "--threads=2", mode]);
+            for at in [BROKER, BROKER_V6] {
+                let address = SocketAddr::new(at, 1883);
+                crate::support::wait_for("the port", || std::net::TcpStream::connect(address).ok());
+                accepted(&broker, at, None);
+            }
+            drop(sidecar);
+        }
+    });
+}
