@@ -10,10 +10,7 @@ services:
       - --limits-file=/limits/limits
       - --reload-interval=10s
       - --state-dir=/state
-      # The port opens only once the broker answers, because workers often wait for that port before they start.
-      - --on-broker-down=refuse
-      # No other instance takes over the clients, so a restart closes all connections at once.
-      - --drain-timeout=0s
+      # No other instance takes over the clients, so a restart should be short.
       - --linger=1s
     ports:
       # Only for this host. Require passwords before you change this to "1883:1883".

@@ -156,7 +156,7 @@ spec:
             preStop:
               exec:
                 command: [sleep, "22"]
-          # sizegate checks the broker's port. A TCP probe of the clients' port would pass without a broker.
+          # sizegate checks the broker's port.
           readinessProbe:
             httpGet:
               path: /brokerz

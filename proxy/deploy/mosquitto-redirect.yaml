@@ -134,6 +134,7 @@ spec:
             - --limits-file=/limits/limits
             - --reload-interval=10s
             - --state-dir=/state
+            - --drain-timeout=25s
             - --admin=[::]:9090
             # The live page has no login, so it is open only to the pod and to kubectl port-forward.
             - --live=127.0.0.1:8080

@@ -105,6 +105,7 @@ spec:
             - --limits-file=/limits/limits
             - --reload-interval=10s
             - --state-dir=/state
+            - --drain-timeout=25s
             - --admin=[::]:9090
             # The live page has no login, so it is open only to the pod and to kubectl port-forward.
             - --live=127.0.0.1:8080
@@ -174,7 +175,7 @@ spec:
             # Kubernetes mounts a secret's files as symbolic links, which mosquitto 2.1 otherwise refuses.
             - name: MOSQUITTO_UNSAFE_ALLOW_SYMLINKS
               value: "1"
-          # sizegate checks the broker's port. A TCP probe of the clients' port would pass without a broker.
+          # sizegate checks the broker's port.
           readinessProbe:
             httpGet:
               path: /brokerz

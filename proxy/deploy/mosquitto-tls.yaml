@@ -98,6 +98,7 @@ spec:
             - --limits-file=/limits/limits
             - --reload-interval=10s
             - --state-dir=/state
+            - --drain-timeout=25s
             - --admin=[::]:9090
             # The live page has no login, so it is open only to the pod and to kubectl port-forward.
             - --live=127.0.0.1:8080
@@ -162,7 +163,7 @@ spec:
         - name: mosquitto
           image: docker.io/library/eclipse-mosquitto:2
           terminationMessagePolicy: FallbackToLogsOnError
-          # sizegate checks the broker's port. A TCP probe of the clients' port would pass without a broker.
+          # sizegate checks the broker's port.
           readinessProbe:
             httpGet:
               path: /brokerz

@@ -98,12 +98,11 @@ spec:
             - --upstream=127.0.0.1:5673
             - --listen=[::]:1883
             - --upstream=127.0.0.1:1884
-            # While the broker is away, clients fail over to another node as they would directly.
-            - --on-broker-down=refuse
             - --send-proxy-protocol=v2
             - --limits-file=/limits/limits
             - --reload-interval=10s
             - --state-dir=/state
+            - --drain-timeout=25s
             - --admin=[::]:9090
             # The live page has no login, so it is open only to the pod and to kubectl port-forward.
             - --live=127.0.0.1:8080

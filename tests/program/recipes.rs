@@ -81,12 +81,9 @@ fn each_recipe_for_the_service_keeps_a_restart_short() {
         );
         assert!(!recipes.is_empty(), "{page}");
         for recipe in recipes {
-            assert!(
-                recipe
-                    .replace('=', " ")
-                    .contains("--drain-timeout 0s --linger 1s"),
-                "{recipe}"
-            );
+            let flags = recipe.replace('=', " ");
+            assert!(flags.contains("--linger 1s"), "{recipe}");
+            assert!(!flags.contains("--drain-timeout"), "{recipe}");
         }
     }
 }
@@ -109,7 +106,7 @@ fn check(page: &str, protocol: &str, limits: &[(&str, u64)]) {
         assert!(output.status.success(), "{printed}");
         printed
     };
-    let checked = run(&["--check"]);
+    let checked = run(&["--check", "--strict"]);
     assert!(!checked.contains("warning"), "{checked}");
     for (message, limit) in limits {
         let explained = run(&["explain", "--protocol", protocol, message]);

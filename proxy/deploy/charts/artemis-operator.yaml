@@ -27,7 +27,8 @@ spec:
                   args:
                     - --listen=[::]:5672
                     - --upstream=127.0.0.1:5673
-                    - --on-broker-down=refuse
+                    # A shutdown spreads its closes, so that the clients do not all reach the other nodes at once.
+                    - --drain-timeout=25s
                     - --admin=[::]:9090
                     - --limits-file=/limits/limits
                   ports: [{name: sizegate, containerPort: 9090}]

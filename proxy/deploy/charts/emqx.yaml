@@ -14,7 +14,8 @@ initContainers:
     args:
       - --listen=$(POD_IP):1883
       - --upstream=127.0.0.1:1883
-      - --on-broker-down=refuse
+      # A shutdown spreads its closes, so that the clients do not all reach the other nodes at once.
+      - --drain-timeout=25s
       - --admin=[::]:9090
       - --limits-file=/limits/limits
       - --send-proxy-protocol=v2

@@ -15,7 +15,8 @@ customScripts:
       args:
         - --listen=[::]:5672
         - --upstream=amqp://127.0.0.1:5673
-        - --on-broker-down=refuse
+        # A shutdown spreads its closes, so that the clients do not all reach the other nodes at once.
+        - --drain-timeout=25s
         - --admin=[::]:9090
         - --limits-file=/limits/limits
         # If a load balancer already sends PROXY headers, also name it in --proxy-protocol-from.

@@ -17,14 +17,10 @@ spec:
             # Repeat both flags for each further listener of the broker, such as that of RabbitMQ's MQTT plugin.
             - --listen=[::]:1883
             - --upstream=127.0.0.1:1884
-            # While the broker is away, clients fail over to another pod as they would directly.
-            - --on-broker-down=refuse
             - --limits-file=/limits/limits
             - --reload-interval=10s
             - --admin=[::]:9090
             - --log-format=json
-            # The sidecar stops after the broker, so no clients are left to close gradually.
-            - --drain-timeout=0s
           ports:
             - name: sizegate
               containerPort: 9090

@@ -1,7 +1,6 @@
 # Adds MQTT and Web MQTT without TLS to ../rabbitmq-operator.yaml.
 # Append each part to the setting or the container of the same name. Omit the lines for a plugin that you do not use.
 # If you use mqtt_port_to_vhost_mapping, add the broker's new ports to it first.
-# If MQTT clients log in as VHOST:USER, add --mqtt-vhost=username to the limits file.
 additionalConfig: |
   # rabbitmq_mqtt
   mqtt.listeners.tcp.default = 127.0.0.1:1884
