@@ -17,7 +17,9 @@ use crate::compat::cli::CommandLine;
 use crate::process::drain::DrainOutcome;
 use crate::process::run::{RunError, Sidecar};
 use crate::services::telemetry::LogSettings;
-use crate::settings::cli::{AdminAddress, EarlyExit, Flags, ListenAddress};
+use crate::settings::cli::{
+    AdminAddress, EarlyExit, Flags, ListenAddress, ON_BROKER_DOWN, OnBrokerDown,
+};
 use crate::settings::config::{
     Declaration, Destination, LimitsFile, ListenerConfig, Problems, Setup, UpstreamTls,
 };
@@ -86,7 +88,12 @@ pub struct Listener {
 impl Config {
     /// Checks a command line, and returns either a configuration or all problems.
     pub fn new(line: &CommandLine) -> Result<Self, Problems> {
-        Setup::check(&line.resolve()).map(Self::of)
+        let mut line = line.resolve();
+        // A port that follows its broker opens only in `run`, but a program may connect as soon as it has the address.
+        if !line.has(ON_BROKER_DOWN) {
+            line.flags.on_broker_down = OnBrokerDown::Wait;
+        }
+        Setup::check(&line).map(Self::of)
     }
 
     #[deprecated = "use `new`"]

@@ -9,4 +9,6 @@ pub struct GateFlags {
     pub local_user: Vec<String>,
     /// Which bytes of an AMQP 0-9-1 message count as its size.
     pub amqp_size: AmqpSize,
+    /// Whether `--advertise-mqtt` is missing, so that only clients of AMQP 1.0 are told their limits.
+    pub is_mqtt_unadvertised: bool,
 }

@@ -137,7 +137,6 @@ impl Sidecar {
         let brokers = &services.brokers;
         let timeout = flags.connect_timeout;
         let destinations = listeners.iter().map(|it| it.destination.clone());
-        let has_chosen_drain = declaration.line.has("--drain-timeout");
         let site = Site {
             listeners: listen.iter().copied().zip(destinations).collect(),
             operator_ports: admin.into_iter().chain(live).collect(),
@@ -146,7 +145,6 @@ impl Sidecar {
             line: files.limits.as_ref().map(LimitsFile::command_line),
             are_guests_local: flags.all_clients_local && flags.local_user.is_empty(),
             blind_upstreams: blind_to_certificates(&listeners),
-            default_drain: (!has_chosen_drain).then_some(flags.drain_timeout),
         };
 
         Ok(Self {

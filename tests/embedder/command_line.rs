@@ -76,7 +76,7 @@ fn a_command_line_can_be_built_by_hand() {
         handshake_timeout: Duration::from_secs(30),
         connect_timeout: Duration::from_secs(4),
         linger: Duration::from_secs(5),
-        drain_timeout: Duration::from_secs(25),
+        drain_timeout: Duration::ZERO,
         tls_cert: None,
         tls_key: None,
         tls_client_ca: Vec::new(),

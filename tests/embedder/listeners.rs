@@ -84,7 +84,7 @@ fn each_listener_keeps_its_settings_and_a_new_one_gets_the_common_ones() {
         "--upstream mqtts://a --upstream mqtt://b --upstream mqtt://c",
     ] {
         let flags = format!(
-            "--listen tls://:1 --listen :2 --listen :3 {upstreams} --upstream-tls-ca @ca.crt --tls-cert @server.crt \
+            "--listen tls://:1 --listen tcp://:2 --listen tcp://:3 {upstreams} --upstream-tls-ca @ca.crt --tls-cert @server.crt \
              --tls-key @server.key --tls-client-ca @ca.crt --tls-client-auth :1=optional \
              --send-proxy-protocol v1 --send-proxy-protocol :2=v2 --send-proxy-protocol :3=none"
         );

@@ -125,7 +125,10 @@ fn brokerz_and_the_gauge_follow_the_worst_broker() {
 #[test]
 fn the_gauge_shows_the_return_of_a_broker_without_a_client_or_a_health_check() {
     let address = ([127, 0, 0, 1], free_port()).into();
-    let sidecar = Sidecar::start(address, &["--connect-timeout=100ms"]);
+    let sidecar = Sidecar::start(
+        address,
+        &["--connect-timeout=100ms", "--on-broker-down=wait"],
+    );
     let mut client = Peer::connect(sidecar.listen());
     client.send(Connect::new(Version::V5, "c").encode());
     client.expect_eof("no broker");

@@ -147,7 +147,10 @@ fn a_row_has_its_protocol_its_connections_and_its_logins() {
 #[test]
 fn only_mqtt_5_may_withhold() {
     let broker = FakeBroker::start();
-    let sidecar = Sidecar::start(broker.address, &["--max-message-size=1Ki"]);
+    let sidecar = Sidecar::start(
+        broker.address,
+        &["--max-message-size=1Ki", "--advertise-mqtt"],
+    );
     let site = Conversation { broker, sidecar };
     for (version, id, expected) in [
         (Version::V311, "old", None),

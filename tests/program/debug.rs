@@ -107,7 +107,7 @@ fn each_message_has_a_line_in_both_directions_even_without_a_limit() {
             let (sent, received) = match protocol {
                 "mqtt" => ("28 t", "50 in"),
                 "amqp10" => ("20 orders", "50 in"),
-                _ => ("21 /t", "50 /in"),
+                _ => ("20 /t", "50 /in"),
             };
             let expected = [
                 vec![format!("{sent} send 0 --max-message-size"); 140],

@@ -229,21 +229,13 @@ fn denied_logins_with_long_tokens_wait_without_the_buffers_of_the_others() {
 }
 
 #[test]
-fn a_dry_run_only_reports_a_denied_client_and_says_so() {
+fn a_dry_run_denies_too() {
     for protocol in PROTOCOLS {
         let (conversation, reload) = with_file("", &["--dry-run"]);
-        let earlier = conversation.greeted(protocol);
+        let (mut client, _broker) = conversation.greeted(protocol);
         reload(&conversation, "--deny peer:127.0.0.1");
-        let warning = conversation.sidecar.nth_line("rule may not apply", 1);
-        assert!(field(&warning, "hint").contains("remove --dry-run"));
-
-        let later = neighbour(&conversation, protocol);
-        for (mut client, mut broker) in [earlier, later] {
-            let small = message(protocol, 0, 100);
-            pass(&mut client, &mut broker, &small, "a message");
-        }
-        counts(&conversation, "would-deny", 2);
-        conversation.sidecar.nth_line("client would be denied", 1);
+        counts(&conversation, "denied", 1);
+        client.read_to_the_end();
     }
 }
 
@@ -268,7 +260,7 @@ fn a_client_of_an_unknown_protocol_is_denied_only_by_its_own_address() {
 fn other_ways_to_stop_a_client_lead_to_the_right_flag() {
     for (words, status, advice) in [
         ("--check --deny address:t", 78, "--limit address:TOPIC=16"),
-        ("--check --connections user:u=0", 0, "--deny user:u"),
+        ("--check --connections user:u=0", 78, "--deny user:u"),
         ("kick meter7", 64, "--deny"),
         ("--ban meter7", 64, "--deny"),
         ("block meter7", 64, "--deny"),
@@ -337,7 +329,7 @@ fn the_commands_know_denied_clients() {
     let detail = &report["attention"][0]["detail"];
     assert_eq!(detail, "--rate client:c=1msg/1h; 19.6Ki waiting");
 
-    let rules = "--deny client:idle\n--deny client:typo\n--connections user:u=0\n";
+    let rules = "--deny client:idle\n--deny client:typo\n--connections user:u=none\n";
     std::fs::write(folder.path().join("new"), rules).unwrap();
     let (code, plan) = run(&["plan", "new"]);
     let has_line = |text: &str, words: &[&str]| {

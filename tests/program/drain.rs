@@ -358,7 +358,7 @@ fn signals_are_handled_as_soon_as_a_port_accepts() {
         let [listen, upstream] = [(); 2].map(|()| format!("127.0.0.1:{}", free_port()));
         let mut command = program();
         command.args(["--listen", &listen, "--upstream", &upstream, "--admin=off"]);
-        command.args(["--drain-timeout=0s", "--log-level=error"]);
+        command.args(["--on-broker-down=wait", "--log-level=error"]);
         let mut child = command.spawn().unwrap();
 
         // A pause between two attempts would miss the moment.

@@ -64,14 +64,12 @@ fn explain_agrees_with_the_gate_under_random_rules() {
     for seed in 0..10 {
         let mut patterns = PATTERNS;
         patterns.sort_by_key(|pattern| random((seed, pattern)));
-        let rules = Vec::from_iter(
-            (1_000..1_004)
-                .zip(patterns)
-                .map(|(size, pattern)| format!("--limit=address:{pattern}={size}")),
-        );
+        // With one size, a rule that another one covers is no error.
+        let rules = patterns.map(|pattern| format!("--limit=address:{pattern}=1000"));
         let rules = Vec::from_iter(
             rules
                 .iter()
+                .take(4)
                 .map(String::as_str)
                 .chain(["--max-message-size=5000", "--log-level=trace"]),
         );

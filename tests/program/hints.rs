@@ -3,10 +3,7 @@
 use serde_json::Value;
 
 use crate::support::amqp091::{self, long, method, short};
-use crate::support::mqtt::{self, Connect, Version};
-use crate::support::{
-    Conversation, FakeBroker, LINK, Sidecar, amqp10, field, greeting, message, pass, program,
-};
+use crate::support::{Conversation, LINK, amqp10, field, greeting, message, pass, program};
 
 /// The line about one refused message, and the hints that `top` lists.
 fn refuse(
@@ -144,43 +141,6 @@ fn the_close_after_ten_refusals_of_one_size_has_a_hint_with_its_cause() {
     let line = sidecar.log_line(|line| field(line, "action") == "detach");
     assert!(field(&line, "hint").contains("seems to resend"), "{line}");
 }
-
-#[test]
-fn a_client_that_leaves_at_a_long_delivery_is_named_by_what_will_come_again() {
-    for (id, assigned_id, selector) in [
-        ("sensor", "", "client:sensor"),
-        ("", "auto-1", "peer:127.0.0.1"),
-    ] {
-        let broker = FakeBroker::start();
-        let sidecar = Sidecar::start(broker.address, &["--max-message-size=100"]);
-        let conversation = Conversation { sidecar, broker };
-        let (mut client, mut broker) = conversation.client_waiting(&Connect::new(Version::V5, id));
-        let properties = match assigned_id {
-            "" => Vec::new(),
-            _ => [&[ASSIGNED_CLIENT_IDENTIFIER][..], &mqtt::text(assigned_id)].concat(),
-        };
-        let connack = [&[0, 0, properties.len() as u8][..], &properties].concat();
-        broker.send(mqtt::packet(0x20, &connack));
-        client.read_packet();
-        pass(
-            &mut broker,
-            &mut client,
-            &message("mqtt", 0, 200),
-            "delivery",
-        );
-        client.reset();
-        let line = conversation
-            .sidecar
-            .log_line(|line| line.get("hint").is_some());
-        let hint = field(&line, "hint");
-        assert!(
-            hint.ends_with(&format!("--no-advertise-to {selector}")),
-            "{line}"
-        );
-    }
-}
-
-const ASSIGNED_CLIENT_IDENTIFIER: u8 = 0x12;
 
 #[test]
 #[cfg(target_os = "linux")]

@@ -287,6 +287,7 @@ fn problems_name_the_broker_rejected_clients_and_a_file_until_it_is_repaired() {
             "--limits-file",
             file.path().to_str().unwrap(),
             "--connect-timeout=100ms",
+            "--on-broker-down=wait",
             "--max-message-size=1Mi",
         ],
     );

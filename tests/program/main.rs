@@ -23,6 +23,7 @@ mod bulk;
 mod cli;
 mod connection;
 mod debug;
+mod defaults;
 mod deny;
 mod docs;
 mod drain;

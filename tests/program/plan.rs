@@ -115,18 +115,15 @@ fn strict_also_stops_a_file_that_is_doubtful_empty_or_without_a_default() {
     save_snapshot(&node, &folder.join("node"));
     for (file, verdict, strict) in [
         (default.to_owned(), "pass", 0),
-        (format!("{default}--limit address:other=100"), "pass", 0),
+        (format!("{default}--limit address:other=100"), "pass", 2),
         (format!("{default}--mqtt-size payload"), "unknown", 2),
         (format!("{default}--dry-run"), "pass", 2),
         ("--limit user:a=1Mi".to_owned(), "pass", 2),
         (String::new(), "pass", 2),
     ] {
         fs::write(folder.join("new"), &file).unwrap();
-        let report: Value = serde_json::from_str(&printed(
-            folder,
-            &["plan", "--from", "node", "new", "--json"],
-        ))
-        .unwrap();
+        let json = run(folder, &["plan", "--from", "node", "new", "--json"]).stdout;
+        let report: Value = serde_json::from_slice(&json).unwrap();
         assert_eq!(report["verdict"], verdict, "{file}");
         assert_eq!(report["changes"][0].is_null(), file == default);
         let output = run(

@@ -433,7 +433,7 @@ fn rules_are_checked_and_explained() {
         ("--check --rate user:a", 78, "`=` is missing"),
         ("--check --rate 20", 78, "20msg/s for messages"),
         (
-            "explain --connections 2 --connections user:b=0 user:a",
+            "explain --connections 2 --connections user:b=none user:a",
             0,
             "connections: --connections 2, the default for each IP address",
         ),

@@ -141,10 +141,10 @@ fn further_rules_share_a_series_and_no_label_shows_a_signature() {
 
 #[test]
 fn the_digest_follows_the_limits_and_not_their_spelling() {
-    let base = "--limit user:a=64Ki\n--limit user:b,vhost:v=1Mi\n--limit user:c*=1Ki\n--limit user:c*d=2Ki\n";
+    let base = "--limit user:a=64Ki\n--limit user:b,vhost:v=1Mi\n--limit user:c*=1Ki\n--limit user:c*d=1Ki\n";
     let mut site = Site::start(base);
     let first = site.series("sizegate_limits_info");
-    let reordered = "# A comment\n--limit user:c*=1024\n--limit user:c*d=2Ki\n--limit=vhost:v,user:b=1Mi\n--limit user:a=65536\n";
+    let reordered = "# A comment\n--limit user:c*=1024\n--limit user:c*d=1Ki\n--limit=vhost:v,user:b=1Mi\n--limit user:a=65536\n";
     for (limits, is_same) in [
         (reordered.to_owned(), true),
         (format!("{base}--debug-for user:a"), true),
@@ -156,8 +156,8 @@ fn the_digest_follows_the_limits_and_not_their_spelling() {
         // The first of these two rules applies to the user `cd`.
         (
             format!(
-                "--limit user:c*d=2Ki\n{}",
-                base.replace("--limit user:c*d=2Ki\n", "")
+                "--limit user:c*d=1Ki\n{}",
+                base.replace("--limit user:c*d=1Ki\n", "")
             ),
             false,
         ),
@@ -173,7 +173,7 @@ fn the_digest_follows_the_limits_and_not_their_spelling() {
 
 #[test]
 fn the_digest_is_that_of_earlier_releases_unless_a_tie_is_decided_otherwise() {
-    let others = "--max-message-size 1Mi\n--limit client:b,vhost:v=2Ki\n--rate user:a=5msg/s\n--on-oversize-for user:a=close";
+    let others = "--max-message-size 1Mi\n--amqp-size message\n--limit client:b,vhost:v=2Ki\n--rate user:a=5msg/s\n--on-oversize-for user:a=close";
     let (by_user, by_vhost) = (
         "--limit client:c,user:u=1Ki",
         "--limit client:c,vhost:v=8Mi",

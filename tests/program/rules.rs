@@ -116,7 +116,7 @@ fn a_file_that_is_no_limits_file_yields_twenty_short_errors_and_a_count() {
 #[test]
 fn a_shadowed_rule_is_logged_at_the_start_and_at_each_reload() {
     let file = tempfile::NamedTempFile::new().unwrap();
-    let rule = |number| format!("--limit address:d/+/{number}=1Mi");
+    let rule = |number| format!("--limit address:d/+/{number}=1Ki");
     let write = |number| {
         fs::write(
             &file,

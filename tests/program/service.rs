@@ -71,7 +71,12 @@ fn lines_have_a_priority_only_in_the_journal() {
         let metadata = stream.metadata().unwrap();
         let inode = metadata.ino() + u64::from(!is_journal);
         let mut child = program()
-            .args([NO_BROKER, "--listen=127.0.0.1:0", "--admin=off"])
+            .args([
+                NO_BROKER,
+                "--listen=127.0.0.1:0",
+                "--admin=off",
+                "--on-broker-down=wait",
+            ])
             .args(flags)
             .env("JOURNAL_STREAM", format!("{}:{inode}", metadata.dev()))
             .stderr(stream)

@@ -398,7 +398,14 @@ fn only_repeated_cuts_are_a_warning_and_only_a_known_limit_makes_them_a_finding(
 #[cfg(target_os = "linux")]
 fn restarts_that_no_client_notices_are_no_repeated_cuts() {
     let address = SocketAddr::from(([127, 0, 0, 1], free_port()));
-    let sidecar = Sidecar::start(address, &["--max-message-size=4Mi", "--log-level=debug"]);
+    let sidecar = Sidecar::start(
+        address,
+        &[
+            "--max-message-size=4Mi",
+            "--log-level=debug",
+            "--on-broker-down=wait",
+        ],
+    );
     let connect = Connect::new(V311, "cam").encode();
     let message = mqtt::sized_publish(V311, 1, "video", 2_500_000);
     for restarts in 1..=3 {
@@ -459,30 +466,5 @@ fn only_the_direct_issuer_in_a_chain_has_to_be_valid() {
             assert!(found.starts_with(expected), "{found}");
             assert_eq!(found.contains("the issuer"), expected == "fail", "{found}");
         }
-    }
-}
-
-#[test]
-fn only_a_drain_that_was_not_chosen_is_a_note() {
-    for chosen in [
-        None,
-        Some("--drain-timeout=0s"),
-        Some("--drain-timeout=25s"),
-    ] {
-        let upstream = format!("--upstream=127.0.0.1:{}", free_port());
-        let mut command = program();
-        command.args(chosen);
-        let sidecar = Sidecar::start_by(command, &["--listen", "127.0.0.1:0", &upstream]);
-        let found = checks(&sidecar, "shutdown");
-        assert_eq!(
-            found.starts_with("note --drain-timeout"),
-            chosen.is_none(),
-            "{found}"
-        );
-        let text = printed(&sidecar, &["verify"]);
-        assert_eq!(
-            text.contains("set --drain-timeout=0s --linger=1s"),
-            chosen.is_none()
-        );
     }
 }

@@ -330,7 +330,11 @@ struct LogState {
 impl Log {
     fn collect(&self, from: impl BufRead) {
         for line in from.lines().map_while(Result::ok) {
-            let line = serde_json::from_str(&line).unwrap_or(Value::String(line));
+            // A parser would hide a double key. Such a line stays a text, so that the test misses it.
+            let is_unique = |key: &String| line.matches(&format!("\"{key}\":")).count() == 1;
+            let parsed = serde_json::from_str(&line).ok();
+            let fields = parsed.filter(|it: &serde_json::Map<_, _>| it.keys().all(is_unique));
+            let line = fields.map_or(Value::String(line), Value::Object);
             self.state.lock().unwrap().lines.push(line);
             self.changed.notify_all();
         }

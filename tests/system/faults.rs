@@ -16,7 +16,13 @@ const CLOSED: &str = "sizegate_connections_closed_total";
 fn clients_of_a_killed_broker_are_disconnected_at_once() {
     const CLIENTS: usize = 16;
     let mut mosquitto = Mosquitto::start("");
-    let flags = ["--linger", "60s", "--connect-timeout", "100ms"];
+    let flags = [
+        "--linger",
+        "60s",
+        "--connect-timeout",
+        "100ms",
+        "--on-broker-down=wait",
+    ];
     let mut sidecar = Sidecar::start(mosquitto.address, &flags);
     let before = sidecar.descriptors();
     let connect = |name: usize| mqtt_client(&sidecar, name);

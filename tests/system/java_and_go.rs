@@ -41,13 +41,13 @@ fn a_returns_callback_is_called_and_cannot_deliver_the_empty_body() {
 #[test]
 fn a_failed_job_keeps_its_stack_trace_if_only_bodies_count() {
     let recover = json!(["recover", "failed", 1_045_000, 5_000]);
-    let sidecar = rabbitmq_behind(&[]);
+    let sidecar = rabbitmq_behind(&["--amqp-size", "message"]);
     let mut client = spring(&sidecar, "failed");
     client.ok(recover.clone());
     let line = sidecar.nth_line("message refused", 1);
     assert!(field(&line, "hint").contains("--amqp-size body"), "{line}");
 
-    let sidecar = rabbitmq_behind(&["--amqp-size", "body"]);
+    let sidecar = rabbitmq_behind(&[]);
     let mut client = spring(&sidecar, "failed");
     client.ok(recover);
     assert_eq!(client.ok(json!(["drain", "failed"])), json!([1_045_000]));
@@ -84,7 +84,7 @@ fn the_message_before_a_closing_refusal_is_confirmed() {
 }
 
 #[test]
-fn paho_java_5_gets_a_delivery_over_its_own_limit_when_it_has_reconnected() {
+fn paho_java_5_gets_a_delivery_over_its_own_limit() {
     let mosquitto = Mosquitto::start("");
     let sidecar = Sidecar::start(mosquitto.address, &["--max-message-size", "2000"]);
     let (mut paho, mut sender) = (Driver::java("paho_java_5"), Driver::go("pahogolang_5"));
@@ -94,7 +94,6 @@ fn paho_java_5_gets_a_delivery_over_its_own_limit_when_it_has_reconnected() {
     sender.connect(mosquitto.address);
     sender.ok(json!(["send", "backup", "<large>", 5_000]));
     assert_eq!(paho.receive(1), ["large"]);
-    sidecar.log_line(|line| field(line, "hint").contains("--no-advertise-to"));
 }
 
 #[test]

@@ -22,7 +22,8 @@ enum Server {
 
 #[test]
 fn a_failing_name_service_closes_no_client_while_an_address_is_known() {
-    let (server, conversation, _config) = start("127.153.0.2", Server::Answers, &[]);
+    let (server, conversation, _config) =
+        start("127.153.0.2", Server::Answers, &["--on-broker-down=wait"]);
     for state in [
         Server::LosesOneQuery,
         Server::Fails,
@@ -69,7 +70,11 @@ fn a_port_stays_closed_until_the_brokers_name_has_resolved() {
 #[test]
 fn a_restart_during_an_upload_does_not_cost_the_known_address() {
     let port = free_port();
-    let flags = ["--max-message-size=4Mi", "--log-level=debug"];
+    let flags = [
+        "--max-message-size=4Mi",
+        "--log-level=debug",
+        "--on-broker-down=wait",
+    ];
     let (server, sidecar, _config) = start_sidecar("127.153.0.4", Server::Answers, port, &flags);
     let connect = Connect::new(Version::V311, "c").encode();
     let message = sized_publish(Version::V311, 1, "video", 2_000_000);

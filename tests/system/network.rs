@@ -224,6 +224,7 @@ fn a_dial_that_reaches_its_own_socket_counts_as_refused_and_leaves_the_port_free
             "--admin",
             "127.0.0.1:9090",
             "--connect-timeout=1s",
+            "--on-broker-down=wait",
             "--upstream",
             broker,
         ];

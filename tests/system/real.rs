@@ -180,7 +180,11 @@ fn a_stream_continues_after_a_refused_message() {
 #[test]
 fn headers_that_are_longer_than_a_frame_do_not_end_the_connection() {
     for (limit, passes) in [(LIMIT, true), (8_192, false)] {
-        let sidecar = rabbitmq(Release::V3, "--max-receive-size", limit);
+        let flags = [
+            "--amqp-size=message",
+            &format!("--max-receive-size={limit}"),
+        ];
+        let sidecar = Sidecar::start(RabbitMq::shared(Release::V3).address, &flags);
         let addresses = [RabbitMq::shared(Release::V3).address, sidecar.listen()];
         let words = addresses.map(|at| [at.ip().to_string(), at.port().to_string()]);
         let words: Vec<&str> = words.iter().flatten().map(String::as_str).collect();
@@ -350,6 +354,7 @@ fn openssl_receives_the_refusal_of_a_renegotiation() {
         "--tls-key",
         "@server.key",
         "--handshake-timeout=1h",
+        "--on-broker-down=wait",
     ];
     let flags = certificates.flags(&flags);
     let sidecar = Sidecar::start(SocketAddr::from(([127, 0, 0, 1], free_port())), &flags);

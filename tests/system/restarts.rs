@@ -61,7 +61,7 @@ fn clients_reconnect_through_sizegate_whenever_they_reconnect_without_it() {
 /// Whether a client works again without and with sizegate.
 fn reconnects(client: &str, scenario: Scenario, real: SocketAddr) -> [bool; 2] {
     let listen = format!("127.0.0.1:{}", free_port());
-    let flags = ["--listen", &listen, "--drain-timeout", "0s"];
+    let flags = ["--listen", &listen, "--on-broker-down=wait"];
     // Only one of the brokers restarts together with sizegate.
     let mut brokers = [Forwarder::new(real), Forwarder::new(real)];
     let mut sidecar = Sidecar::start(brokers[1].address, &flags);

@@ -345,7 +345,8 @@ fn trace_with_flags(words: &[&str], more: &[&str], play: impl FnOnce(&Conversati
     strace.args(words).arg(program().get_program());
     let broker = FakeBroker::start();
     let upstream = broker.address.to_string();
-    let flags = ["--upstream", &upstream, "--drain-timeout", "0s"];
+    // The checks of the broker's port would count as calls for the messages.
+    let flags = ["--upstream", &upstream, "--on-broker-down", "wait"];
     let limits = [
         "--max-message-size",
         "2Mi",

@@ -46,6 +46,7 @@ fn an_unreachable_broker_is_a_finding_until_it_starts() {
         let sidecar = sidecar(FITTING);
         verify("").finds(&[("broker", "unreachable")]);
         let _broker = mosquitto(LOCAL);
+        sidecar.nth_line("port opened", 1);
         publish("backup", 10);
         sidecar.nth_line("connection closed", 1);
         verify("").passes_with("broker", "ok");

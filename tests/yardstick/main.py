@@ -31,7 +31,7 @@ from scenarios import (
     device_awaits_each_acknowledgement,
     job_during_a_shutdown,
 )
-from sites import LIMIT, ROOT, Entrance, Site
+from sites import LIMIT, RABBITMQ_FOR_MQTT, ROOT, Entrance, Site
 from verdicts import Results, failures, judge, needs_another_play
 
 PATHS = list(itertools.product([False, True], repeat=2))
@@ -69,7 +69,10 @@ def open_ways(site: Site, chosen: list[Case], programs: dict[str, Path]) -> dict
         by_name = case.scenario in WITH_A_NAME_SERVER
         ways[case] = {DIRECT: broker(case.broker, LIMIT)}
         for way, program in programs.items():
-            flags = case.flags if way == BUILD else known_flags(program, case.flags)
+            # The clients log in as guest, which these brokers permit from any host.
+            is_guest_refused = case.broker.startswith("RabbitMQ") and case.broker != RABBITMQ_FOR_MQTT
+            wanted = f"{case.flags} --all-clients-local".strip() if is_guest_refused else case.flags
+            flags = wanted if way == BUILD else known_flags(program, wanted)
             ways[case][way] = sizegate(program, broker(case.broker, None), flags, case.memory, by_name=by_name)
     return ways
 

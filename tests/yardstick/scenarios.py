@@ -39,7 +39,6 @@ LISTENER = "spring.rabbitmq.listener.simple"
 DETACH = "--on-oversize-for user:guest=detach"
 RATE = f"--rate peer:{DISTANT_CLIENT_HOST}=20msg/s"
 RECEIVE_LIMIT = "--max-receive-size 1000"
-REFUSE = "--on-broker-down refuse"
 TWO_THREADS = "--threads 2"
 NO_BUDGET = "--buffer-memory=0"
 QUICK_DRAIN = "--drain-timeout 0s"
@@ -767,5 +766,5 @@ SCENARIOS = [
     Scenario(job_returns_in_a_shutdown, AMQP_CLIENTS, sends_large=False, paths=(REMOTE,), flags=LONG_DRAIN),
     Scenario(events_stay_in_a_shutdown, ["pika"], sends_large=False, paths=(REMOTE,), flags=LONG_DRAIN),
     Scenario(short_job_during_a_shutdown, ["paho"], sends_large=False, paths=(REMOTE,)),
-    Scenario(broker_returns, ["pika select", "pika asyncio"], sends_large=False, paths=(REMOTE,), flags=REFUSE),
+    Scenario(broker_returns, ["pika select", "pika asyncio"], sends_large=False, paths=(REMOTE,)),
 ]

@@ -315,18 +315,6 @@ impl Guard {
         self.limits().filter(|_| advertises && !is_exempt)
     }
 
-    /// Whether an earlier connection of the client has called [`Guard::stop_advertising`].
-    pub(crate) fn has_stopped_advertising(&self) -> bool {
-        self.settings
-            .unadvertised()
-            .contains(&self.names.verified().0)
-    }
-
-    /// Remembers that the client mishandles an advertised limit. Returns whether it can be recognized again.
-    pub(crate) fn stop_advertising(&self) -> bool {
-        self.settings.unadvertised().add(&self.names.verified().0)
-    }
-
     /// Whether a message from a side can be over its limit.
     pub(crate) fn has_limit(&self, from: Side) -> bool {
         self.limits()

@@ -2,8 +2,8 @@
 
 pub use super::analysis::{
     Choice, Comparison, Difference, Effect, HiddenNames, KeeperRule, Lowering, Origin, PartlyKnown,
-    Relevance, RuleList, RuleReach, RulesInForce, Surplus, UnitedRule, differences, explain_action,
-    explain_quotas, lifted_quotas, mistake, shadowed_client_rules, shadowed_ids, united,
+    Relevance, RuleList, RuleReach, RulesInForce, ShadowedRule, Surplus, UnitedRule, differences,
+    explain_action, explain_quotas, lifted_quotas, mistake, shadowed_ids, shadowed_rules, united,
 };
 #[allow(deprecated, reason = "it stays available")]
 pub use super::compat::{Guard, Guard as GuardRule};

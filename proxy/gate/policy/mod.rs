@@ -163,6 +163,12 @@ impl Policy {
     /// The names that a client has sent. A server name of TLS is a vhost only for the kinds of rules that name it.
     fn reading<'a>(&self, who: &Identity<'a>, syntax: AddressSyntax) -> Reading<'a> {
         Reading::sent(*who, syntax, |_| self.options.has_server_names)
+            .splitting(self.may_split_user(syntax))
+    }
+
+    /// With another `--mqtt-vhost`, user names are split always or never.
+    fn may_split_user(&self, syntax: AddressSyntax) -> bool {
+        self.options.has_server_names && syntax == AddressSyntax::Topic
     }
 
     /// The names of a client as quotas read them. A tenant that a size rule names by its server name must not use up the allowance of
@@ -170,7 +176,7 @@ impl Policy {
     fn reading_for_quotas<'a>(&self, who: &Identity<'a>, syntax: AddressSyntax) -> Reading<'a> {
         let is_ignored =
             |vhost: &str| self.options.has_server_names && !self.clients.names_vhost(vhost);
-        Reading::sent(*who, syntax, is_ignored)
+        Reading::sent(*who, syntax, is_ignored).splitting(self.may_split_user(syntax))
     }
 }
 

@@ -8,5 +8,4 @@ pub(crate) mod libraries;
 pub(crate) mod local_trust;
 pub(crate) mod mosquitto;
 pub(crate) mod paho_java_3;
-pub(crate) mod paho_java_5;
 pub(crate) mod rabbitmq;

@@ -4,7 +4,6 @@ pub(crate) mod amqp10;
 pub(crate) mod mqtt;
 pub(crate) mod releases;
 pub(crate) mod repeats;
-pub(crate) mod unadvertised;
 
 use std::net::IpAddr;
 use std::sync::atomic::AtomicU64;
@@ -12,7 +11,6 @@ use std::sync::atomic::Ordering::{Acquire, Release};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use self::releases::DoubtedReleases;
-use self::unadvertised::UnadvertisedClients;
 use crate::policy::{ByteSize, Policy};
 
 /// The settings for all connections, whatever their protocol.
@@ -55,8 +53,6 @@ struct LatestSettings {
     /// None while the first settings are in force.
     settings: Mutex<Option<Arc<Settings>>>,
     /// This outlasts each reload.
-    unadvertised: UnadvertisedClients,
-    /// So does this.
     releases: DoubtedReleases,
 }
 
@@ -102,11 +98,6 @@ impl Settings {
             return None;
         }
         lock(&latest.settings).clone()
-    }
-
-    /// The clients that have shown that they mishandle an advertised limit.
-    pub(crate) fn unadvertised(&self) -> &UnadvertisedClients {
-        &self.version.latest.unadvertised
     }
 
     /// The MQTT clients whose broker may know no PUBREL.

@@ -54,8 +54,6 @@ pub(super) struct Admission {
     kept: PerSide<Option<KeptStep>>,
     /// Whether all frames behind the client's names have been deferred, so that the broker can hand it nothing.
     has_deferred_all: bool,
-    /// Whether a dry run has reported a rule of `--deny`.
-    has_reported_denial: bool,
 }
 
 /// ```text
@@ -132,7 +130,7 @@ impl Admission {
         }
 
         let admission = admission.get_or_insert_default();
-        match (&admission.state, denial.filter(|_| is_enforced(policy))) {
+        match (&admission.state, denial) {
             (AdmissionState::Rejected(_) | AdmissionState::TurnedAway, _) => {}
             (AdmissionState::Expelled(_), _) => {}
             (AdmissionState::Held(hold), None)
@@ -345,10 +343,10 @@ impl Admission {
 
     /// Whether the broker has refused a login that `--deny` matches, and the denial has not had its effect yet.
     fn is_refused_and_denied(&self, gate: &dyn RelayGate) -> bool {
-        let awaits_effect = match self.state {
-            AdmissionState::Unnamed => !self.has_reported_denial,
-            _ => matches!(self.state, AdmissionState::Held(_)),
-        };
+        let awaits_effect = matches!(
+            self.state,
+            AdmissionState::Unnamed | AdmissionState::Held(_)
+        );
         awaits_effect && gate.info().is_refused && gate.denial().is_some()
     }
 
@@ -417,19 +415,14 @@ impl Admission {
 
     /// What the rules give the client, or why it has to wait.
     fn ask<S: Socket>(
-        &mut self,
+        &self,
         policy: &Policy,
         leniency: Leniency,
         parts: &ConnectionParts<'_, S>,
         record: &ConnectionRecord,
     ) -> Result<Grant, Obstacle> {
-        match parts.gate.denial() {
-            Some(rule) if is_enforced(policy) => return Err(Obstacle::denial(rule)),
-            Some(rule) if !std::mem::replace(&mut self.has_reported_denial, true) => {
-                let event = QuotaEvent::new(Restraint::Denied, rule, Mode::DryRun);
-                record.restrained(&event, parts.gate);
-            }
-            _ => {}
+        if let Some(rule) = parts.gate.denial() {
+            return Err(Obstacle::denial(rule));
         }
 
         let request = Request {
@@ -450,6 +443,7 @@ impl Admission {
         parts: &mut ConnectionParts<'_, S>,
     ) {
         let deferred = match (grant.awaits_vhost, grant.has_rates) {
+            (true, _) if parts.gate.is_denied_in_later_vhost() => Deferred::Everything,
             _ if !is_enforced(policy) => Deferred::Nothing,
             (true, _) => Deferred::Everything,
             (false, true) => Deferred::Messages,

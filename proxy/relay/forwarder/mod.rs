@@ -611,6 +611,11 @@ impl<S: Socket> Forwarder<S> {
         std::mem::take(&mut self.carried)
     }
 
+    /// All bytes that have been read.
+    pub(super) fn received(&self) -> u64 {
+        self.source.received()
+    }
+
     /// See [`Source::first_bytes`].
     pub(super) fn first_bytes(&self) -> &[u8] {
         self.source.first_bytes()

@@ -30,6 +30,8 @@ pub(in crate::relay) struct Directions<S: Socket> {
     forwarders: PerSide<Forwarder<S>>,
     /// The deliveries since the client last sent a message, as far as they fit; none before its first one.
     since_published: Option<u8>,
+    /// The messages that the client has begun. This count wraps around.
+    pub(in crate::relay) sent_messages: u32,
 }
 
 impl<S: Socket> Directions<S> {
@@ -44,6 +46,7 @@ impl<S: Socket> Directions<S> {
                 broker: Forwarder::new(Side::Broker, sources.broker),
             },
             since_published: None,
+            sent_messages: 0,
         }
     }
 
@@ -249,6 +252,10 @@ impl<S: Socket> Directions<S> {
     /// Counts the messages that this turn has finished, and lets the buffers follow their sizes.
     #[inline]
     pub(super) fn record_messages(&mut self, meter: &Meter) {
+        let [sent, _] = &meter.messages;
+        self.sent_messages = self
+            .sent_messages
+            .wrapping_add(sent.iter().sum::<u64>() as u32);
         if let [[0, _, 0], [delivered, ..]] = meter.messages
             && let Some(count) = &mut self.since_published
         {

@@ -9,6 +9,9 @@
 //! A login takes its position when its hold begins. A device that has given up with a DISCONNECT or a subscription
 //! behind its login would otherwise replace its own next connection.
 //!
+//! A login without a client id may replace the last such connection of its user, or may be that of a neighbour. So it waits
+//! only for one from its own IP address, and only for the messages that were on their way when it came.
+//!
 //! Anybody can send a name. So until the broker has accepted a connection, it replaces no entry of an accepted one, and
 //! delays only logins with its own address and credentials. Those have to wait, because some clients publish and leave
 //! without reading the CONNACK.
@@ -42,6 +45,20 @@ pub(in crate::relay) struct Takeover {
     /// When the client's bytes were last forwarded or answered; none before the first turn with a broker.
     last_forwarded: Option<Instant>,
     has_released_backlog: bool,
+    /// None if the client has an id.
+    backlog: Option<Backlog>,
+}
+
+/// How far a connection without a client id has come with the messages for which a login waits.
+#[derive(Clone, Copy, Debug)]
+enum Backlog {
+    Unawaited,
+    /// So many of the client's bytes had arrived when the login came.
+    Arrived(u64),
+    /// These are read. The message with this number follows the one that may have been on its way.
+    Read(u32),
+    /// That message began at this time, so the client lives.
+    Passed(Instant),
 }
 
 impl Takeover {
@@ -60,7 +77,7 @@ impl Takeover {
             record.awaited_broker(),
             names.vhost,
             names.user,
-            names.client,
+            names.client.ok_or(peer.ip()),
         ));
         let claim = registry.key((client, peer.ip(), credentials));
 
@@ -72,6 +89,7 @@ impl Takeover {
             client,
             last_forwarded: None,
             has_released_backlog: false,
+            backlog: names.client.is_none().then_some(Backlog::Unawaited),
         })
     }
 
@@ -149,12 +167,15 @@ impl Takeover {
         parts: &mut ConnectionParts<'_, S>,
         now: Instant,
     ) {
+        if self.is_backlog_over(parts, now) {
+            return self.give_way();
+        }
         // A held login keeps its position without a timer, because thousands of denied ones may wait for each other.
         if parts.directions.socket(Side::Broker).is_none() && !parts.closing.is_lingering() {
             return;
         }
         if !self.has_bytes_under_way(parts, now) {
-            return self.registration.give_way();
+            return self.give_way();
         }
         parts.timers.set_at_latest(Deadline::End, now + LOOK_PAUSE);
         self.registration.review_waiters();
@@ -168,6 +189,52 @@ impl Takeover {
             self.has_released_backlog = true;
             cx.waker().wake_by_ref();
         }
+    }
+
+    fn give_way(&mut self) {
+        self.registration.give_way();
+        self.backlog = self.backlog.and(Some(Backlog::Unawaited));
+    }
+
+    /// Whether a client without an id has had no message under way, or has gone on to later ones.
+    fn is_backlog_over<S: Socket>(
+        &mut self,
+        parts: &mut ConnectionParts<'_, S>,
+        now: Instant,
+    ) -> bool {
+        let (is_accepted, directions) = (self.is_accepted(), &mut parts.directions);
+        let Some((backlog, client)) = self.backlog.zip(directions.socket(Side::Client)) else {
+            return false;
+        };
+        let (unread, has_left) = (client.unread(), client.disconnect_reason().is_some());
+        let (sent, is_within_message) = (
+            directions.sent_messages,
+            directions.is_client_within_frame(),
+        );
+        let from_client = directions.of(Side::Client);
+        let (read, is_drained) = (
+            from_client.received(),
+            from_client.awaits() == Awaited::Input,
+        );
+        // The messages of this turn are not counted yet.
+        let is_silent =
+            sent == 0 && unread == 0 && !is_within_message && from_client.carried() == 0;
+        if is_silent || has_left {
+            return is_silent;
+        }
+
+        self.backlog = Some(match backlog {
+            Backlog::Unawaited => Backlog::Arrived(read + unread),
+            Backlog::Arrived(end) if is_accepted && (read > end || read == end && is_drained) => {
+                Backlog::Read(sent.wrapping_add(if is_within_message { 1 } else { 2 }))
+            }
+            Backlog::Read(next) if sent.wrapping_sub(next).cast_signed() >= 0 => {
+                Backlog::Passed(now)
+            }
+            Backlog::Passed(since) => return now >= since + READ_TIME,
+            _ => backlog,
+        });
+        false
     }
 
     /// Whether a takeover could cost bytes of the client now.

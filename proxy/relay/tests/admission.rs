@@ -57,7 +57,7 @@ async fn frames_behind_an_open_wait_only_if_a_rule_could_hold_the_client_in_the_
         ("--deny vhost:prod\n--connections 9", "", None, false),
         ("--rate vhost:/=1msg/s", "", None, false),
         ("--connections vhost:/=none", "", None, false),
-        ("--deny vhost:/\n--dry-run", "", None, false),
+        ("--deny vhost:/\n--dry-run", "", None, true),
     ] {
         let shared = with_rules(rules);
         if let Some(script) = earlier {
@@ -137,7 +137,7 @@ async fn a_denied_client_with_a_wrong_password_waits_for_its_refusal_and_counts_
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_refusal_does_not_wait_in_a_dry_run_or_after_its_denial_is_lifted() {
+async fn a_refusal_does_not_wait_after_its_denial_is_lifted() {
     for script in [Script::Amqp091, Script::Amqp10] {
         let shared = with_rules("--deny user:alice");
         let (mut bench, mut broker, refusal) = script.send_password(&shared, "meter").await;
@@ -147,14 +147,6 @@ async fn a_refusal_does_not_wait_in_a_dry_run_or_after_its_denial_is_lifted() {
         reload(&shared, "");
         expect(&mut bench.client, &refusal).await;
         assert_eq!(start.elapsed(), SECOND, "{script:?}");
-
-        let shared = with_rules("--deny user:alice\n--dry-run");
-        let (mut bench, mut broker, refusal) = script.send_password(&shared, "meter").await;
-        broker.write_all(&refusal).await.unwrap();
-        drop(broker);
-        assert_eq!(rest(&mut bench.client).await, refusal);
-        assert_eq!(start.elapsed(), SECOND, "{script:?}");
-        assert_eq!(count(&shared, "would-deny"), 1, "{script:?}");
     }
 }
 
@@ -188,10 +180,11 @@ fn count(shared: &Relay, event: &str) -> u64 {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_dry_run_reports_a_denied_client_of_an_unknown_protocol() {
+async fn a_dry_run_denies_even_a_client_of_an_unknown_protocol() {
     let shared = with_rules("--deny peer:127.0.0.1\n--dry-run");
     let mut bench = Setting::default().join(Arc::clone(&shared));
     bench.client.write_all(b"STOMP\n\n\0").await.unwrap();
-    expect(&mut bench.broker.recv().await.unwrap(), b"STOMP\n\n\0").await;
-    assert_eq!(count(&shared, "would-deny"), 1);
+    assert_eq!(rest(&mut bench.client).await, b"");
+    assert!(bench.broker.try_recv().is_err());
+    assert_eq!(count(&shared, "denied"), 1);
 }

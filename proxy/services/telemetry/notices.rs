@@ -43,33 +43,6 @@ pub(crate) fn report_notice(
                 }
             }
         }
-        Notice::LeftAtDelivery {
-            size,
-            advertised,
-            is_remembered,
-        } => {
-            let kind = ProblemKind::LeftAtDelivery;
-            let (measure, selector) = match is_remembered {
-                true => (
-                    ", so none is advertised to it until a restart;",
-                    selector_for(fields),
-                ),
-                // An id that the broker has assigned will not come again.
-                false => ("; if this repeats,", super::verified_selector_for(fields)),
-            };
-            let hint = format!(
-                "its library may apply the advertised limit to deliveries{measure} add --no-advertise-to {selector}"
-            );
-            connection_line!(
-                warn,
-                fields,
-                size,
-                advertised_limit = advertised,
-                hint,
-                "{kind}"
-            );
-            list(kind, &hint);
-        }
         Notice::JobKept => {
             let kind = ProblemKind::JobKept;
             let error = "it acknowledged a job without waiting for the confirm of its refused result; the job stays in its queue";

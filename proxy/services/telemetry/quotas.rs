@@ -71,12 +71,7 @@ impl Restraint {
             Self::Held,
             Self::HoldExpired,
         ];
-        let foreseen = [
-            Self::Denied,
-            Self::Delayed,
-            Self::Overflow(None),
-            Self::Held,
-        ];
+        let foreseen = [Self::Delayed, Self::Overflow(None), Self::Held];
 
         let enforced = enforced.into_iter().map(|it| it.words(Mode::Enforce));
         let foreseen = foreseen.into_iter().map(|it| it.words(Mode::DryRun));
@@ -105,8 +100,7 @@ impl Restraint {
             (Self::HoldExpired, _) => ("closed", "held client closed"),
             (Self::Ended(_), _) => ("ended-delayed", "connection ended while delayed"),
             (Self::Denied, Mode::Enforce) => ("denied", ProblemKind::Denied.name()),
-            (Self::Denied, Mode::DryRun) => ("would-deny", ProblemKind::WouldBeDenied.name()),
-            (Self::OneAddress, _) => return None,
+            (Self::Denied, Mode::DryRun) | (Self::OneAddress, _) => return None,
         })
     }
 }
@@ -184,10 +178,7 @@ impl QuotaEvent {
 
     /// All clients of one rule are one problem, and get one line a minute.
     fn report_denial(&self, traffic: &Traffic, fields: &ConnectionFields<'_>) {
-        let kind = match self.mode {
-            Mode::Enforce => ProblemKind::Denied,
-            Mode::DryRun => ProblemKind::WouldBeDenied,
-        };
+        let kind = ProblemKind::Denied;
         let rule = &*self.rule;
         if let Some(connections) = traffic.problems().add_denied(&kind, fields, rule) {
             connection_line!(warn, fields, rule, connections, "{kind}");

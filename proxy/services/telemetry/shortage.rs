@@ -151,11 +151,11 @@ impl MemoryLimit {
             if level == ShortageLevel::None {
                 info!(used_bytes, limit, "memory sufficient");
             } else {
-                let level = level as u8;
+                let pressure = level as u8;
                 let clients = memory.connected();
                 let hint = hint();
                 warn!(
-                    level,
+                    pressure,
                     used_bytes, clients, fitting_clients, limit, hint, "{SHORT}"
                 );
             }

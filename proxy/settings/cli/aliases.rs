@@ -1,6 +1,7 @@
 //! Translates alternative spellings, such as the deprecated name of a flag, to the usual ones.
 
-use super::{Flags, Invocation, TypedFlag};
+use super::{DrainJobs, Flags, Invocation, ON_BROKER_DOWN, TypedFlag};
+use crate::transport::{IS_LINUX, is_gvisor};
 
 /// Adds the successor of a renamed flag, and the scheme that `--tls-cert` implies.
 pub(super) fn translate(typed: &mut Vec<TypedFlag>) -> Result<(), String> {
@@ -38,6 +39,25 @@ pub(super) fn translate(typed: &mut Vec<TypedFlag>) -> Result<(), String> {
 }
 
 impl Invocation {
+    /// Adds the flags whose default depends on another flag, or on the system.
+    pub(super) fn imply_defaults(&mut self) {
+        // With the default of `--linger`, this time fills the grace period of a pod in Kubernetes.
+        let awaits_jobs = self.flags.drain_jobs == DrainJobs::Wait;
+        // Elsewhere the broker would accept each check of its port, and log it.
+        let has_silent_checks = IS_LINUX && !is_gvisor();
+        let keeps_ports_open = !has_silent_checks && !self.flags.listen.is_empty();
+        for (applies, flag, value) in [
+            (awaits_jobs, "--drain-timeout", "25s"),
+            (keeps_ports_open, ON_BROKER_DOWN, "wait"),
+        ] {
+            if applies && !self.has(flag) {
+                let (value, line) = (Some(value.to_owned()), None);
+                let added = self.add(TypedFlag { flag, value, line });
+                added.expect("a valid value");
+            }
+        }
+    }
+
     /// The name under which the operator has typed a flag.
     pub(crate) fn spelling(&self, flag: &'static str) -> &'static str {
         match flag {

@@ -6,7 +6,7 @@
 use std::iter;
 
 use argh::FromArgs;
-use gate::internal::GateFlags;
+use gate::internal::{AmqpSize, GateFlags};
 
 use super::{Flags, TypedFlag, without_password};
 
@@ -53,7 +53,15 @@ impl Flags {
         GateFlags {
             local_user: self.local_user.clone(),
             amqp_size: self.amqp_size,
+            is_mqtt_unadvertised: !self.advertise_mqtt,
         }
+    }
+
+    /// Whether the sizes and names that were recorded under these flags are still of use under later ones. The size of
+    /// a whole AMQP message is an upper bound for that of its body.
+    pub(crate) fn bounds_sizes_of(&self, later: &Self) -> bool {
+        (self.mqtt_size, self.mqtt_vhost) == (later.mqtt_size, later.mqtt_vhost)
+            && (self.amqp_size, later.amqp_size) != (AmqpSize::Body, AmqpSize::Message)
     }
 
     /// The defaults with one flag, or a description of what is wrong with its value.

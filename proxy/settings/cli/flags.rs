@@ -144,8 +144,8 @@ declare_flags! {
     mqtt_size: MessageSize,
 
     /// which bytes of an AMQP 0-9-1 message count as its size: the body with its properties, or only the body
-    /// [default: message]
-    #[argh(option, arg_name = "message|body", default = "AmqpSize::Message", from_str_fn(values::amqp_size))]
+    /// [default: body]
+    #[argh(option, arg_name = "message|body", default = "AmqpSize::Body", from_str_fn(values::amqp_size))]
     amqp_size: AmqpSize,
 
     ["refusals", FlagScope::LimitsFile]
@@ -167,6 +167,10 @@ declare_flags! {
     /// forward everything, and only count and log what would have been refused
     #[argh(switch)]
     dry_run: bool,
+
+    /// advertise limits to clients of MQTT 5.0 too, as to those of AMQP 1.0. Some libraries then lose other messages
+    #[argh(switch)]
+    advertise_mqtt: bool,
 
     /// do not advertise limits to clients
     #[argh(switch)]
@@ -192,17 +196,17 @@ declare_flags! {
     connect_timeout: Duration,
 
     /// while a broker is away, let new clients wait for --connect-timeout, or refuse their TCP connections so that
-    /// they try another broker [default: wait]
-    #[argh(option, arg_name = "wait|refuse", default = "OnBrokerDown::Wait", from_str_fn(values::on_broker_down))]
+    /// they try another broker, where that is possible [default: refuse]
+    #[argh(option, arg_name = "wait|refuse", default = "OnBrokerDown::BEST", from_str_fn(values::on_broker_down))]
     on_broker_down: OnBrokerDown,
 
     /// how long peers may take to close a connection that sizegate ends; 0s does not wait [default: 5s]
     #[argh(option, arg_name = "DURATION", default = "Duration::from_secs(5)", from_str_fn(values::duration))]
     linger: Duration,
 
-    /// the time after SIGTERM over which connections are closed one after the other; 0s closes all at once
-    /// [default: 25s]
-    #[argh(option, arg_name = "DURATION", default = "Duration::from_secs(25)", from_str_fn(values::duration))]
+    /// the time after SIGTERM over which connections are closed one after the other; 0s closes all at once.
+    /// With --drain-jobs wait, the default is 25s [default: 0s]
+    #[argh(option, arg_name = "DURATION", default = "Duration::ZERO", from_str_fn(values::duration))]
     drain_timeout: Duration,
 
     /// in a shutdown, close an AMQP worker at once so that its jobs return to the broker, or wait for its jobs; wait
@@ -331,6 +335,10 @@ declare_flags! {
     /// print the configuration or every problem with it, and exit
     #[argh(switch)]
     check: bool,
+
+    /// let --check also fail at each warning about a rule
+    #[argh(switch)]
+    strict: bool,
 
     /// print the shell completions and exit
     #[argh(option, arg_name = "bash|zsh|fish", from_str_fn(values::shell))]

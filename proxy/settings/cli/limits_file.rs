@@ -41,6 +41,9 @@ impl Invocation {
                 ));
                 break;
             }
+            if let Some(fault) = foreign_syntax(text).filter(|_| !faults.is_empty()) {
+                faults = vec![fault.to_owned()];
+            }
             if flags.len() > 1 {
                 faults.push("there are several flags: use one line for each".to_owned());
             }
@@ -105,6 +108,30 @@ pub(super) fn foreign_comment(text: &str) -> Option<String> {
     let mut marks = ["//", ";"].into_iter();
     let mark = marks.find(|mark| text.trim_start().starts_with(mark))?;
     Some(format!("`{mark}` does not begin a comment: use # instead"))
+}
+
+/// The error for a faulty line that is written as an item of a list in YAML or JSON.
+fn foreign_syntax(text: &str) -> Option<&'static str> {
+    let mut characters = text.trim_start().chars();
+    let first = characters.next()?;
+    let rest = characters.as_str();
+    let has_flag = rest
+        .trim_start_matches([' ', '\t', '"', '\''])
+        .starts_with(is_dash_or_hyphen);
+    if is_dash_or_hyphen(first) && rest.starts_with(char::is_whitespace) && has_flag {
+        Some(
+            "the dash at its start is that of a YAML list: remove it, and any quotation marks around the flag",
+        )
+    } else if ['"', '\'', '“', '„', '‘'].contains(&first) && rest.starts_with(is_dash_or_hyphen)
+    {
+        Some("the whole line is in quotation marks: remove them, or put them only around the value")
+    } else {
+        None
+    }
+}
+
+fn is_dash_or_hyphen(character: char) -> bool {
+    character == '-' || is_dash(character)
 }
 
 /// The words of a line before its comment; none if a quotation mark is not closed. A line can have millions, so they

@@ -129,6 +129,10 @@ pub(crate) fn read(words: impl Iterator<Item = OsString>) -> (Invocation, Vec<St
         // The help explains an invalid value better than the error does.
         faults.extend(line.add(flag).err().filter(|_| !asks_for_help));
     }
+    line.imply_defaults();
+    if line.flags.strict && !line.flags.check {
+        faults.push("--strict needs --check as well".to_owned());
+    }
     // From here on, the typed flags are printed and logged.
     for upstream in line.typed.iter_mut().filter(|it| it.flag == "--upstream") {
         upstream.value = upstream.value.as_deref().map(without_password);

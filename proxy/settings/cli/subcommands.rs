@@ -98,7 +98,7 @@ pub(crate) struct PlanArgs {
     #[argh(option, arg_name = "DURATION", from_str_fn(window))]
     pub(crate) since: Option<Duration>,
 
-    /// also exit with 2 if plan cannot tell, if the file removes or suspends the default limit, or if it is empty
+    /// also exit with 2 at each warning about a rule, at a new rule that matches nothing, and if the file starts a dry run
     #[argh(switch)]
     pub(crate) strict: bool,
 

@@ -416,7 +416,7 @@ fn a_keepalive_time_is_one_that_the_kernel_accepts() {
 fn example(flag: &Flag) -> Option<&'static str> {
     Some(match flag.value? {
         "SIZE" | "SIZE|auto" => "1Ki",
-        words if words.contains('|') => words.rsplit('|').next()?,
+        words if words.contains('|') => words.rsplit('|').find(|it| Some(*it) != flag.default)?,
         _ => "user:alice=1",
     })
 }

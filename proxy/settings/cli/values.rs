@@ -43,6 +43,15 @@ pub(crate) enum OnBrokerDown {
     Refuse,
 }
 
+impl OnBrokerDown {
+    /// A client that is accepted in an outage may take its message for sent. Only Linux can close a port and keep it.
+    pub(crate) const BEST: Self = if cfg!(target_os = "linux") {
+        Self::Refuse
+    } else {
+        Self::Wait
+    };
+}
+
 /// What a shutdown does with a connection that holds unacknowledged deliveries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DrainJobs {

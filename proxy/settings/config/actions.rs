@@ -50,6 +50,10 @@ pub(super) fn read_clients(
             let hint = format!(
                 "`={value}` is read as part of the name; remove it, because {flag} has no size, rate or duration"
             );
+            warnings.push(Warning::rule(&rule.limit().rule, hint).certain());
+        } else if let Some(comment) = attached_comment(text) {
+            let hint =
+                format!("`#{comment}` is read as part of the name; write a space before a comment");
             warnings.push(Warning::rule(&rule.limit().rule, hint));
         }
         Ok(ClientRule::like(&rule, ()))
@@ -93,6 +97,13 @@ fn copied_value(selector: &Selector) -> Option<String> {
         || cli::duration(amount).is_ok()
         || cli::on_oversize(amount).is_ok();
     is_value.then(|| value.to_owned())
+}
+
+/// The end of a rule that looks like a comment. Spring's names of connections have a number sign, and a colon after it.
+fn attached_comment(text: &str) -> Option<&str> {
+    let (_, comment) = text.split_once('#')?;
+    let is_text = comment.starts_with(char::is_alphanumeric) && !comment.contains([':', '*']);
+    is_text.then_some(comment)
 }
 
 pub(super) const DENY: &str = "--deny";

@@ -30,9 +30,12 @@ pub(crate) fn merge(
 
 /// Why a reload would reject the text of a limits file.
 pub(crate) fn first_problem(line: &Invocation, text: &Result<Arc<str>, String>) -> Option<Problem> {
-    let (merged, mut problems) = merge(line, text);
-    check_values(&merged, &mut problems);
-    problems.into_iter().next()
+    let (merged, problems) = merge(line, text);
+    make_for_reload(&merged, None, problems)
+        .err()?
+        .0
+        .into_iter()
+        .next()
 }
 
 /// Joins flags and the text of a limits file, as a snapshot has them. Fails with the first fault.
@@ -66,6 +69,17 @@ pub(crate) fn make(
     }
     let settings = limits::settings(merged, &rules, text);
     let warnings = warnings::find(merged, &rules, &settings.policy);
+    Ok((settings, warnings))
+}
+
+/// Like [`make`], but a mistake that a start would only warn of is a problem too.
+pub(super) fn make_for_reload(
+    merged: &Invocation,
+    text: Option<Arc<str>>,
+    problems: Vec<Problem>,
+) -> Result<(Settings, Vec<Warning>), Problems> {
+    let (settings, warnings) = make(merged, text, problems)?;
+    Warning::refuse_mistakes(&warnings, merged)?;
     Ok((settings, warnings))
 }
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use gate::protocols::Settings;
 
-use super::limits_file::{contents, make, merge};
+use super::limits_file::{contents, make_for_reload, merge};
 use super::{Problem, Problems, Warning};
 use crate::settings::cli::{Invocation, typed_flags};
 
@@ -130,7 +130,7 @@ impl LimitsFile {
         }
 
         let (merged, problems) = merge(&self.line, &seen);
-        let made = make(&merged, seen.clone().ok(), problems);
+        let made = make_for_reload(&merged, seen.clone().ok(), problems);
         self.seen = seen;
         self.problems = made.as_ref().err().cloned();
 

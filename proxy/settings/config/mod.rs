@@ -34,6 +34,7 @@ pub(crate) use tls_files::{Expiry, TlsFiles, soon_from};
 pub(crate) use upstreams::blind_to_certificates;
 pub(crate) use warnings::Warning;
 
+use self::warnings::Strictness;
 use crate::settings::cli::{Flags, Invocation};
 
 /// A configuration without problems, with its files loaded.
@@ -69,6 +70,12 @@ impl Setup {
 
         let mut warnings = tls::warnings(&merged, &listeners, upstream_tls.as_ref());
         warnings.extend(warnings::find(&merged, &limits, &settings.policy));
+        let strictness = match (line.flags.check, line.flags.strict) {
+            (false, _) => Strictness::Start,
+            (true, false) => Strictness::Mistakes,
+            (true, true) => Strictness::Doubts,
+        };
+        Warning::refuse(&warnings, &merged, strictness)?;
         let limits_file = limits_file.map(|file| file.with_warnings(warnings.clone()));
         warnings.extend(upstreams::warnings(&listeners));
 

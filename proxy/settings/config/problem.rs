@@ -21,6 +21,9 @@ pub enum Problem {
         /// The expected value.
         expected: String,
     },
+    /// A valid flag certainly does not do what it seems to. The text begins with the flag.
+    #[error("{0}")]
+    Mistake(String),
     /// The flag is not available on this system.
     #[error("{flag} needs Linux: use {instead} on this system")]
     System {

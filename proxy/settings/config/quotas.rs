@@ -41,10 +41,14 @@ pub(super) fn read(
             let selectors = selectors.map_or(Ok(Vec::new()), |text| for_clients(text, groups))?;
 
             let rule = format!("{flag} {text}");
-            warnings.extend(amount.hint.map(|hint| Warning::effect(&rule, &hint)));
+            warnings.extend(
+                amount
+                    .hint
+                    .map(|hint| Warning::effect(&rule, &hint).certain()),
+            );
             let is_zero = amount.most == 0 && value.trim() != "none";
             if is_zero && flag == "--connections" && !selectors.is_empty() {
-                warnings.push(Warning::effect(&rule, &zero_connections(text)));
+                warnings.push(Warning::effect(&rule, &zero_connections(text)).certain());
             }
 
             let quota = |&kind| Quota {
@@ -169,7 +173,7 @@ fn connections(value: &str) -> Result<QuotaValue, String> {
 fn zero_connections(text: &str) -> String {
     let selectors = text.rsplit_once('=').map_or(text, |(before, _)| before);
     format!(
-        "0 means no limit; to keep these clients out, write --deny {}, and to lift their limit without this warning, \
+        "0 means no limit; to keep these clients out, write --deny {}, and to lift their limit, \
          write =none",
         quoted(selectors.trim())
     )

@@ -34,7 +34,9 @@ impl Declaration {
         let is_of_file: HashSet<_> = of_file.iter().collect();
 
         let mut flags = in_effect(&self.line.typed);
-        flags.retain(|flag| flag != "--check" && !is_of_file.contains(flag));
+        flags.retain(|flag| {
+            !["--check", "--strict"].contains(&&**flag) && !is_of_file.contains(flag)
+        });
         // No value of the flag means this. If it were typed, `close` would apply at once, and `forward` under a limit too.
         let forwards_unknown = tolerates_unknown(policy);
         flags.retain(|flag| !(forwards_unknown && flag.starts_with("--on-unknown ")));

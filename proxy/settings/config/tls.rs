@@ -81,17 +81,6 @@ pub(super) fn warnings(
         warn(UPSTREAM_FILES.cert, VERSION_1);
     }
 
-    // Other forms of this flag fail without a CA. This one has always been accepted.
-    let mut typed = line.typed.iter();
-    let is_typed = typed.any(|given| given.flag == TLS_CLIENT_AUTH && given.is_common());
-    let mut tls_listeners = flags.listen.iter().filter(|it| it.uses_tls);
-    let lacks_ca = flags.tls_client_ca.is_empty()
-        || tls_listeners.any(|it| line.tls_of(it.address).client_ca.is_none());
-    if is_typed && flags.tls_client_auth == ClientAuth::Required && lacks_ca {
-        let hint = "a listener has no CA for clients, so it admits clients without a certificate; add --tls-client-ca";
-        warn("--tls-client-auth required", hint);
-    }
-
     if flags.upstream_tls_issuer.is_some() && flags.tls_client_ca.is_empty() {
         let hint = "no client has a verified certificate, so none is issued; add --tls-client-ca";
         warn(ISSUER, hint);
@@ -100,6 +89,16 @@ pub(super) fn warnings(
         let hint = "clients without a certificate reach the broker with that of --upstream-tls-cert; make sure \
             that this certificate alone logs nobody in";
         warn("--tls-client-auth optional", hint);
+    }
+
+    let mut typed = line.typed.iter();
+    let is_typed = typed.any(|given| given.flag == TLS_CLIENT_AUTH && given.is_common());
+    let mut tls_listeners = flags.listen.iter().filter(|it| it.uses_tls);
+    let lacks_ca = flags.tls_client_ca.is_empty()
+        || tls_listeners.any(|it| line.tls_of(it.address).client_ca.is_none());
+    if is_typed && flags.tls_client_auth == ClientAuth::Required && lacks_ca {
+        let hint = "a listener has no CA for clients, so it admits clients without a certificate; add --tls-client-ca";
+        warnings.push(Warning::effect("--tls-client-auth required", hint).certain());
     }
 
     warnings.extend(distrusted(flags, listeners, upstream));

@@ -2,13 +2,14 @@
 //!
 //! They are logged at the start and at each reload, and printed by `--check`. Each function finds one kind.
 
-use std::collections::{BTreeSet, HashSet};
+use std::cell::LazyCell;
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::fmt;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use certs::text::{clean, is_dash};
-use gate::internal::{AnyRule, lifted_quotas, mistake, shadowed_client_rules, syntaxes_of};
+use gate::internal::{AnyRule, ShadowedRule, lifted_quotas, mistake, shadowed_rules, syntaxes_of};
 use gate::policy::{
     AddressSyntax, Limit, Mode, OnOversize, Policy, PolicySpec, Rule, Selector, VhostPattern,
     network,
@@ -18,11 +19,11 @@ use gate::protocols::amqp10::Presettled;
 use gate::protocols::mqtt::VhostSource;
 use tracing::warn;
 
-use super::Destination;
 use super::limits::Rules;
 use super::listener::listeners;
+use super::{Destination, Problem, Problems};
 use crate::settings::cli::{
-    self, Flags, Invocation, ON_BROKER_DOWN, OnBrokerDown, TypedFlag, counted,
+    self, Flags, Invocation, MAX_FAULTS, ON_BROKER_DOWN, OnBrokerDown, TypedFlag, counted,
 };
 
 /// An effect of a setting.
@@ -34,6 +35,19 @@ pub(crate) struct Warning {
     hint: String,
     /// The message in the log.
     message: &'static str,
+    gravity: Gravity,
+}
+
+/// How sure it is that the operator has meant something else.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Gravity {
+    /// The setting does what it says, and more.
+    Effect,
+    /// A rule may be wrong, so `--strict` fails.
+    Doubt,
+    /// The flag is wrong, perhaps only together with this other one. That is an error, except at a start with one of
+    /// them in the limits file, because a stored file must still start.
+    Mistake(Option<String>),
 }
 
 impl Warning {
@@ -42,6 +56,7 @@ impl Warning {
             flag: flag.to_owned(),
             hint: hint.to_owned(),
             message: SIDE_EFFECTS,
+            gravity: Gravity::Effect,
         }
     }
 
@@ -50,6 +65,60 @@ impl Warning {
             flag: flag.to_owned(),
             hint,
             message: NO_EFFECT,
+            gravity: Gravity::Doubt,
+        }
+    }
+
+    /// Makes it an error wherever that is possible.
+    pub(super) fn certain(self) -> Self {
+        Self {
+            gravity: Gravity::Mistake(None),
+            ..self
+        }
+    }
+
+    /// Fails with all mistakes among the warnings about a command line and its limits file.
+    pub(crate) fn refuse_mistakes(warnings: &[Self], line: &Invocation) -> Result<(), Problems> {
+        Self::refuse(warnings, line, Strictness::Mistakes)
+    }
+
+    /// Fails with the warnings that are errors at this strictness.
+    pub(super) fn refuse(
+        warnings: &[Self],
+        line: &Invocation,
+        strictness: Strictness,
+    ) -> Result<(), Problems> {
+        let numbers = LazyCell::new(|| {
+            let typed = line.typed.iter().rev();
+            let texts = typed
+                .filter_map(|it| Some((format!("{} {}", it.flag, it.value.as_ref()?), it.line?)));
+            HashMap::<_, _>::from_iter(texts)
+        });
+        let problems = warnings.iter().filter_map(
+            |Self {
+                 flag,
+                 hint,
+                 gravity,
+                 ..
+             }| {
+                let other = match gravity {
+                    Gravity::Mistake(other) => other.as_ref().and_then(|it| numbers.get(it)),
+                    Gravity::Doubt if strictness == Strictness::Doubts => None,
+                    Gravity::Doubt | Gravity::Effect => return None,
+                };
+                let own = numbers.get(flag).copied();
+                let is_stored = own.is_some() || other.is_some();
+                let other = other.map_or(String::new(), |it| {
+                    format!(" (the other rule is in line {it})")
+                });
+                let problem = Problem::Mistake(format!("{flag}: {hint}{other}")).at(line, own);
+                (strictness != Strictness::Start || !is_stored).then_some(problem)
+            },
+        );
+        let problems = Vec::from_iter(problems.take(MAX_FAULTS));
+        match problems.is_empty() {
+            true => Ok(()),
+            false => Err(Problems(problems)),
         }
     }
 
@@ -58,7 +127,7 @@ impl Warning {
     }
 
     pub(crate) fn is_about_rule(&self) -> bool {
-        self.message == NO_EFFECT
+        self.gravity != Gravity::Effect
     }
 
     /// Logs each warning in a line of its own, up to a maximum.
@@ -71,6 +140,16 @@ impl Warning {
             warn!(flag, hint = "--check lists them all", "{NO_EFFECT}");
         }
     }
+}
+
+/// Which warnings are errors.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Strictness {
+    /// The mistakes on the command line.
+    Start,
+    Mistakes,
+    /// All about a rule (`--strict`).
+    Doubts,
 }
 
 impl fmt::Display for Warning {
@@ -98,11 +177,8 @@ pub(super) fn find(line: &Invocation, rules: &Rules, policy: &Policy) -> Vec<War
         warnings.extend(review.delivery_limit(rules));
         warnings.extend(review.equal_limits());
         warnings.extend(review.prefetched());
-    } else {
-        let hint = "a dry run only reports the clients that match, and they stay connected; remove --dry-run to deny them";
-        let denied = rules.denied.iter();
-        warnings.extend(denied.map(|rule| Warning::rule(&rule.text, hint.to_owned())));
     }
+    warnings.extend(review.exemptions_for_all());
 
     let syntaxes = syntaxes_of(flags.protocol);
     warnings.extend(review.mistakes(&limits.send_rules, &syntaxes));
@@ -113,12 +189,15 @@ pub(super) fn find(line: &Invocation, rules: &Rules, policy: &Policy) -> Vec<War
     warnings.extend(review.mistakes(&rules.debugged, &syntaxes));
     warnings.extend(review.mistakes(&rules.denied, &syntaxes));
 
-    let sizes = policy.shadowed(limits, &syntaxes).into_iter();
-    let sizes = sizes.map(|(rule, hint)| (rule.text(), hint));
+    let values = LazyCell::new(|| values_by_rule(rules));
     let mut shadowed = HashSet::new();
-    for (rule, hint) in sizes.chain(shadowed_client_rules(policy, &syntaxes)) {
+    for ShadowedRule { rule, winner, hint } in shadowed_rules(policy, limits, &syntaxes) {
         shadowed.insert(rule);
-        warnings.push(Warning::rule(rule, hint));
+        let mut warning = Warning::rule(rule, hint);
+        if let Some(winner) = winner.filter(|winner| values.get(winner) != values.get(rule)) {
+            warning.gravity = Gravity::Mistake(Some(winner.to_owned()));
+        }
+        warnings.push(warning);
     }
 
     for (lifted, winner) in lifted_quotas(policy) {
@@ -140,9 +219,26 @@ pub(super) fn find(line: &Invocation, rules: &Rules, policy: &Policy) -> Vec<War
     warnings
 }
 
+/// The value of each rule by its text, in a form that does not depend on its spelling.
+fn values_by_rule(rules: &Rules) -> HashMap<&str, (u64, Duration)> {
+    let sizes = rules
+        .spec
+        .send_rules
+        .iter()
+        .chain(&rules.spec.receive_rules);
+    let sizes = sizes.map(|it| (it.text(), (it.limit().size.0, Duration::ZERO)));
+    let actions = rules.actions.iter();
+    let actions = actions.map(|it| (it.text(), (it.value as u64, Duration::ZERO)));
+    let quotas = rules
+        .quotas
+        .iter()
+        .map(|it| (it.text(), (it.amount, it.period)));
+    sizes.chain(actions).chain(quotas).collect()
+}
+
 /// The clients of a redirect have different brokers, so their port cannot track a single broker.
 fn ports_that_stay_open(line: &Invocation) -> Vec<Warning> {
-    if line.flags.on_broker_down == OnBrokerDown::Wait {
+    if line.flags.on_broker_down == OnBrokerDown::Wait || !line.has(ON_BROKER_DOWN) {
         return Vec::new();
     }
     let listeners = listeners(line).into_iter();
@@ -172,7 +268,15 @@ fn ambiguous(typed: &TypedFlag) -> Option<Warning> {
         _ if typed.is_duration() => cli::ambiguous_month(value)?,
         _ => return None,
     };
-    Some(Warning::effect(&format!("{} {value}", typed.flag), &hint))
+    let warning = Warning::effect(&format!("{} {value}", typed.flag), &hint);
+    // A real name may have a space or an asterisk, and would have no other spelling.
+    let is_certain =
+        typed.is_duration() || value.contains([',', ';']) || value.starts_with("user:");
+    Some(if is_certain {
+        warning.certain()
+    } else {
+        warning
+    })
 }
 
 /// A name that a client can have, but that was more likely copied from a document or from the wrong field of the log.
@@ -248,13 +352,25 @@ impl Review<'_> {
 
         let has_vhosts = match flags.mqtt_vhost {
             _ if flags.protocol != ProtocolChoice::Only("mqtt") => true,
-            VhostSource::UserName => true,
-            VhostSource::ServerName => !knows_tls || flags.listen.iter().any(|it| it.uses_tls),
+            VhostSource::UserName | VhostSource::ServerName => true,
             VhostSource::Nowhere => false,
         };
         let hint = "MQTT clients have no vhost under these flags, so this can only lower the limit for user names \
-                    such as VHOST:USER; use --mqtt-vhost username, or --mqtt-vhost sni with TLS";
+                    such as VHOST:USER; remove --mqtt-vhost none";
         (!has_vhosts && VhostPattern::new("/").as_ref() != Ok(vhost)).then(|| hint.to_owned())
+    }
+
+    /// A client chooses its vhost and its id, so such a rule exempts whoever wants to be.
+    fn exemptions_for_all(&self) -> impl Iterator<Item = Warning> {
+        let is_any = |it: &Selector| ["vhost:*", "vhost:#", "client:*"].contains(&&*it.to_string());
+        let rules = self.limits.send_rules.iter();
+        let lifting =
+            rules.filter(move |it| it.limit().size.0 == 0 && it.selectors().iter().all(is_any));
+        let hint = "lifts the limit for nearly all clients, because 0 means no limit; name the clients, or write a size";
+        lifting.map(move |rule| Warning {
+            gravity: Gravity::Doubt,
+            ..Warning::effect(rule.text(), hint)
+        })
     }
 
     /// The live page has no login.
@@ -273,7 +389,7 @@ impl Review<'_> {
         let timeout = self.flags.connect_timeout;
         let flag = format!("--connect-timeout {}", humantime::format_duration(timeout));
         let hint = "in a burst of logins, a healthy broker accepts some connections only after more than a second, so \
-                    their clients are closed; remove the flag, and use --on-broker-down refuse for a quick failover";
+                    their clients are closed; remove the flag";
         (timeout < MIN_SAFE_CONNECT_TIMEOUT).then(|| Warning::effect(&flag, hint))
     }
 

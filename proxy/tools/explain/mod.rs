@@ -258,12 +258,9 @@ impl Setup {
             denying_rule(policy, &question.who, question.known_as, syntax)
         });
 
-        Some(match (rule, policy.mode()) {
-            (Some(rule), Mode::Enforce) => format!("login: denied by {rule}"),
-            (Some(rule), Mode::DryRun) => {
-                format!("login: would be denied by {rule}, but this is a dry run")
-            }
-            (None, _) => "login: no rule of --deny matches these names".to_owned(),
+        Some(match rule {
+            Some(rule) => format!("login: denied by {rule}"),
+            None => "login: no rule of --deny matches these names".to_owned(),
         })
     }
 

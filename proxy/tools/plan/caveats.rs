@@ -31,7 +31,7 @@ pub(super) fn of(change: &PlannedChange, observed: &[&Observed]) -> Vec<String> 
     notes
 }
 
-/// The signs that the file is not the intended one. `--strict` fails on each.
+/// The signs that the file is not the intended one. All but [`SUSPENDS`] fail the plan.
 pub(super) fn warnings(PlannedChange { now, then, .. }: &PlannedChange) -> Vec<&'static str> {
     let [had_default, has_default] = [now, then].map(|it| it.line.flags.max_message_size.0 > 0);
 
@@ -44,12 +44,12 @@ pub(super) fn warnings(PlannedChange { now, then, .. }: &PlannedChange) -> Vec<&
         warnings.push("This file removes the default limit.");
     }
     if had_default && has_default && then.is_dry_run() && !now.is_dry_run() {
-        warnings.push("This file suspends the default limit and all rules with --dry-run.");
+        warnings.push(SUSPENDS);
     }
     warnings
 }
 
-/// The note for an operator who wants to stop a client, which no rule does in a dry run.
+/// The note for an operator who wants to stop a client, which no rate or connection limit does in a dry run.
 pub(super) fn about_restraints(
     PlannedChange { now, then, .. }: &PlannedChange,
     edits: &[FlagEdit],
@@ -58,21 +58,17 @@ pub(super) fn about_restraints(
         true => edits.iter().any(|edit| edit.sets(flag)),
         false => then.line.has(flag),
     };
-    if !then.is_dry_run()
-        || !["--deny", "--rate", "--connections"]
-            .into_iter()
-            .any(is_affected)
-    {
+    if !then.is_dry_run() || !["--rate", "--connections"].into_iter().any(is_affected) {
         return None;
     }
 
     let is_in_file = then.line.lines_of("--dry-run").all(|line| line.is_some());
     Some(match is_in_file {
         true => {
-            "This file would stop nobody: with --dry-run, no client is denied, delayed or held. Remove --dry-run, and comment out the limits that you are still trying."
+            "Rates and connection limits would stop nobody: with --dry-run, no client is delayed or held. Remove --dry-run, and comment out the limits that you are still trying."
         }
         false => {
-            "This file would stop nobody: with --dry-run, no client is denied, delayed or held. Restart sizegate without --dry-run on its command line, which enforces all limits."
+            "Rates and connection limits would stop nobody: with --dry-run, no client is delayed or held. Restart sizegate without --dry-run on its command line, which enforces all limits."
         }
     })
 }
@@ -108,9 +104,12 @@ pub(super) fn tightening(
 
 /// The doubt about a file that counts sizes or reads names otherwise than the notes do.
 pub(super) fn about_counting(change: &PlannedChange) -> Option<&'static str> {
-    let [now, then] = [&change.now.line, &change.then.line]
-        .map(|it| (it.flags.mqtt_size, it.flags.amqp_size, it.flags.mqtt_vhost));
-    (now != then).then_some("the file changes --mqtt-size, --amqp-size or --mqtt-vhost, but sizes and names were recorded as they are read today.")
+    let is_comparable = change
+        .now
+        .line
+        .flags
+        .bounds_sizes_of(&change.then.line.flags);
+    (!is_comparable).then_some("the file changes --mqtt-size, --amqp-size or --mqtt-vhost, but sizes and names were recorded as they are read today.")
 }
 
 /// A sentence about a message that was only delivered, if the new limits would refuse its publish.
@@ -229,8 +228,9 @@ fn about_flags(change: &PlannedChange, observed: &[&Observed]) -> Vec<String> {
     notes.into_iter().map(str::to_owned).collect()
 }
 
+pub(super) const SUSPENDS: &str =
+    "This file suspends the default limit and all rules with --dry-run.";
 /// Follows the verdict that something would be refused.
-pub(super) const NOT_YET: &str =
-    "While --dry-run is set, sizegate refuses nothing and stops nobody.";
+pub(super) const NOT_YET: &str = "While --dry-run is set, sizegate refuses no message.";
 /// An operator who has mended these learns of the others then.
 const MAX_ABOVE_BROKER: usize = 8;

@@ -74,6 +74,7 @@ impl PlannedChange {
 
         let text = new.text.clone().map(|text| users.as_noted(&text).into());
         let then = CompiledLimits::new(&line, &text)?;
+        Warning::refuse_mistakes(&then.warnings, &then.line)?;
         Ok(Self {
             now,
             then,

@@ -117,10 +117,7 @@ pub(super) fn new_rules(change: &PlannedChange) -> BTreeSet<&str> {
         let all = denials(limits.judge.policy()).into_iter();
         BTreeSet::from_iter(all.flat_map(|it| it.usage()).map(|(rule, _)| &*rule.text))
     });
-    match change.now.is_dry_run() {
-        true => then,
-        false => &then - &now,
-    }
+    &then - &now
 }
 
 /// Why further clients may be denied.
@@ -176,7 +173,7 @@ impl<'a> Seen<'a> {
         let known_as = split_user(&who, self.syntax);
         let rule = |policy: &'c Policy| denying_rule(policy, &who, known_as, self.syntax);
 
-        let is_denied = !change.now.is_dry_run() && rule(change.now.judge.policy()).is_some();
+        let is_denied = rule(change.now.judge.policy()).is_some();
         rule(change.then.judge.policy()).filter(|_| !is_denied)
     }
 }

@@ -52,7 +52,7 @@ pub(super) struct Forecast<'a> {
     pub(super) unknown_rules: BTreeSet<String>,
     /// Why further messages may be refused.
     pub(super) doubts: BTreeSet<String>,
-    /// Those of the notes on which `--strict` fails.
+    /// Those of the notes that question the whole file.
     pub(super) warnings: BTreeSet<&'static str>,
     pub(super) notes: BTreeSet<String>,
     /// The note that the limits are tightened too early. It changes no exit code.
@@ -64,6 +64,8 @@ pub(super) struct Forecast<'a> {
     /// The note that a dry run keeps the file from doing what it seems to. It changes no exit code.
     #[serde(skip)]
     pub(super) dry_run: Option<&'static str>,
+    #[serde(skip)]
+    pub(super) has_rule_warning: bool,
     #[serde(skip)]
     pub(super) window: Option<Duration>,
     #[serde(skip)]
@@ -291,7 +293,7 @@ impl<'a> Forecast<'a> {
     fn describe(&mut self, group: &NodeGroup<'_>, sent: &[&SizeClass]) {
         let (change, observed) = (&group.change, &group.observed);
         let edits = edits(change);
-        let is_refusing = !self.newly_refused.is_empty() || !self.newly_denied.is_empty();
+        let is_refusing = !self.newly_refused.is_empty();
         let stops_nobody = caveats::about_restraints(change, &edits);
         let refuses_nothing = (change.then.is_dry_run() && is_refusing).then_some(caveats::NOT_YET);
         self.dry_run = stops_nobody.or(self.dry_run).or(refuses_nothing);
@@ -303,6 +305,7 @@ impl<'a> Forecast<'a> {
             self.notes.insert(warning.to_owned());
         }
         self.notes.extend(caveats::of(change, observed));
+        self.has_rule_warning |= change.then.warnings.iter().any(|it| it.is_about_rule());
 
         if self.short_watch.is_none()
             && let Some(tightening) = caveats::tightening(change, observed)

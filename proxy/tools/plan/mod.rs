@@ -69,14 +69,18 @@ pub(crate) fn plan(args: &PlanArgs) -> Result<EarlyExit, EarlyExit> {
         false => output::text(&forecast),
     };
 
-    let is_risky = forecast.verdict == Outlook::Unknown || !forecast.warnings.is_empty();
+    let fails = forecast.verdict != Outlook::Pass
+        || forecast.warnings.iter().any(|it| *it != caveats::SUSPENDS);
+    let is_doubtful = !forecast.warnings.is_empty()
+        || forecast.has_rule_warning
+        || !forecast.unmatched_rules.is_empty();
     Ok(
         if !forecast.has_traffic && forecast.verdict != Outlook::Refused {
             EarlyExit {
                 code: FAILED,
                 ..EarlyExit::done(text)
             }
-        } else if forecast.verdict == Outlook::Refused || args.strict && is_risky {
+        } else if fails || args.strict && is_doubtful {
             EarlyExit::finding(text)
         } else {
             EarlyExit::done(text)

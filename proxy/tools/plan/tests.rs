@@ -20,13 +20,13 @@ fn with_forecast<T>(node: &Node, file: &str, read: impl FnOnce(&Forecast<'_>) ->
     read(&Forecast::new(&file, &processes).unwrap())
 }
 
-/// The output of `plan` as text.
+/// The output of `plan` as text, or its errors.
 pub(crate) fn planned(processes: &[Process], file: &str) -> String {
     let file = NewFile {
         path: Path::new("new"),
         text: Ok(file.into()),
     };
-    output::text(&Forecast::new(&file, processes).unwrap())
+    Forecast::new(&file, processes).map_or_else(|exit| exit.text, |it| output::text(&it))
 }
 
 /// The user and the address of the messages that a node has found over their limit, each with its rule and its size.
@@ -362,7 +362,7 @@ async fn a_denial_names_a_device_that_only_shares_an_id() {
 
 #[test]
 fn the_verdict_says_that_a_dry_run_stops_nobody() {
-    const NOBODY: &str = "This file would stop nobody";
+    const NOBODY: &str = "Rates and connection limits would stop nobody";
     let last_line = |now: &str, file: &str| {
         let node = Node::new(now);
         node.send("sensor", "meter7", "t", 2_000);
@@ -370,12 +370,7 @@ fn the_verdict_says_that_a_dry_run_stops_nobody() {
         assert!(text.matches(NOBODY).count() <= 1, "{text}");
         text.lines().last().unwrap().to_owned()
     };
-    for rule in [
-        "--deny client:meter7",
-        "--deny client:absent",
-        "--rate client:meter7=5msg/s",
-        "--connections 1",
-    ] {
+    for rule in ["--rate client:meter7=5msg/s", "--connections 1"] {
         let dry_run = format!("--dry-run\n{rule}");
         assert!(
             last_line("--dry-run", &dry_run).starts_with(NOBODY),
@@ -389,6 +384,7 @@ fn the_verdict_says_that_a_dry_run_stops_nobody() {
         assert!(!last_line("--dry-run", rule).contains("nobody"), "{rule}");
     }
     assert!(
-        last_line("--dry-run", "--dry-run\n--max-message-size 1Ki").contains("refuses nothing")
+        last_line("--dry-run", "--dry-run\n--max-message-size 1Ki").contains("refuses no message")
     );
+    assert!(last_line("--dry-run", "--dry-run\n--deny client:meter7").contains("would be denied"));
 }

@@ -8,6 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use gate::internal::default_limit;
+use gate::internal::options;
+use gate::policy::AddressSyntax;
 use gate::policy::{Direction, Limit, Mode, Policy};
 use gate::protocols::{Advertise, Settings};
 use gate::{Histogram, VerdictKind};
@@ -62,6 +64,8 @@ pub(crate) fn full_report(
         .filter(|usage| usage.direction == Direction::ToBroker);
     let advertises_limits = settings.advertise == Advertise::Largest
         && policy.mode() == Mode::Enforce
+        && (!options(policy).flags.is_mqtt_unadvertised
+            || observed.notes().any(|it| it.syntax == AddressSyntax::Node))
         && limits.any(|it| it.limit.size.0 > 0);
     let now = Reporter {
         advertises_limits,

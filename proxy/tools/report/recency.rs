@@ -164,14 +164,12 @@ fn without_limit(rule: &str) -> &str {
 }
 
 /// These are recorded once for a connection or a process, although their cause lasts. So their age proves no end.
-const RECORDED_ONCE: [ProblemKind; 8] = [
-    ProblemKind::WouldBeDenied,
+const RECORDED_ONCE: [ProblemKind; 6] = [
     ProblemKind::Quota("client would be held"),
     ProblemKind::OneAddress,
     ProblemKind::OtherAddress,
     ProblemKind::UnknownForwarded,
     ProblemKind::UncheckedWebSocket,
-    ProblemKind::LeftAtDelivery,
     ProblemKind::MissedRefusal,
 ];
 /// The current rates cover as much.

@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use gate::internal::{PROTOCOL_SYNTAXES, is_unadvertised};
+use gate::internal::{PROTOCOL_SYNTAXES, is_unadvertised, options};
 use gate::policy::{AddressSyntax, Limit};
 use gate::protocols::mqtt::VhostSource;
 use gate::{Direction, VerdictKind};
@@ -261,7 +261,9 @@ impl<'a> Rows<'a> {
         let is_snapshot = self.reporter.observed.live.is_none();
         logins.map_or(is_snapshot, |figures| figures.can_be_told)
             && peaks.sightings().any(|Sighting { note, .. }| {
-                note.syntax != AddressSyntax::Name
+                let flags = &options(self.reporter.policy).flags;
+                (note.syntax == AddressSyntax::Node
+                    || note.syntax == AddressSyntax::Topic && !flags.is_mqtt_unadvertised)
                     && !is_unadvertised(self.reporter.policy, &note.identity(), note.syntax)
             })
     }

@@ -125,16 +125,11 @@ fn lasting_problems(snapshot: &Snapshot, loader: &Loader<'_>) -> BTreeMap<String
 
 /// The age of [`EarlierStarts::counting_changed_at`] when the snapshot was taken. Unreadable limits count as a change.
 fn counting_change_age(snapshot: &Snapshot, in_force: &Policy) -> Option<u32> {
-    let counting = |limits: &format::Limits| {
-        let line = line_of(&limits.flags, limits.file.as_deref()).ok()?;
-        Some((
-            line.flags.mqtt_size,
-            line.flags.amqp_size,
-            line.flags.mqtt_vhost,
-        ))
-    };
-
-    if has_messages(snapshot) && counting(&snapshot.limits) != counting(&store::limits(in_force)) {
+    let lines = [&snapshot.limits, &store::limits(in_force)]
+        .map(|limits| line_of(&limits.flags, limits.file.as_deref()));
+    let is_comparable =
+        matches!(&lines, [Ok(old), Ok(new)] if old.flags.bounds_sizes_of(&new.flags));
+    if has_messages(snapshot) && !is_comparable {
         return Some(0);
     }
     snapshot.source.earlier.as_ref()?.counting_change_age

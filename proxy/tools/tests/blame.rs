@@ -238,7 +238,8 @@ fn another_default_refuses_at_least_the_messages_that_it_names() {
 
 #[test]
 fn only_a_client_that_is_told_its_limit_may_withhold() {
-    let mut site = TestSite::new("--max-message-size 1Ki\n--no-advertise-to user:exempt");
+    let mut site =
+        TestSite::new("--max-message-size 1Ki\n--advertise-mqtt\n--no-advertise-to user:exempt");
     site.send("told", "c", "t", 300);
     site.send("exempt", "c", "t", 200);
     site.advertised = None;

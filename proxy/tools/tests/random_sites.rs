@@ -152,6 +152,9 @@ async fn an_all_clear_is_never_wrong_and_a_change_that_lowers_nothing_is_never_d
         assert!(observed.classes.len() < 1_400 && observed.users.len() <= 320);
         for factor in [1, 2] {
             let output = planned(&processes, &(file.text(factor) + dry_run));
+            if output.starts_with(REJECTED) {
+                break;
+            }
             assert!(
                 output.contains(PASSES) || !dry_run.is_empty() && !output.contains("Cannot tell"),
                 "{seed}: {output}"
@@ -160,6 +163,10 @@ async fn an_all_clear_is_never_wrong_and_a_change_that_lowers_nothing_is_never_d
         for _ in 0..12 {
             let new = dice.change(&file, &site.messages).text(1);
             let output = planned(&processes, &new);
+            if output.starts_with(REJECTED) {
+                assert!(output.contains("never applies"), "{output}");
+                continue;
+            }
             let all = site
                 .messages
                 .iter()
@@ -234,3 +241,6 @@ fn a_suggestion_permits_each_regular_sender_in_any_order() {
         }
     }
 }
+
+/// A random rule may cover another one, which is an error.
+const REJECTED: &str = "sizegate: --limits-file";

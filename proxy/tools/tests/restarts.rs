@@ -361,10 +361,10 @@ async fn the_caveat_about_clients_that_a_limit_closes_outlasts_restarts() {
 
 #[tokio::test(start_paused = true)]
 async fn sizes_that_were_counted_otherwise_stay_in_doubt_until_since_leaves_them_out() {
-    for flag in [
-        "--mqtt-size payload",
-        "--amqp-size body",
-        "--mqtt-vhost username",
+    for [flag, later] in [
+        ["--mqtt-size payload", ""],
+        ["", "--amqp-size message"],
+        ["--mqtt-vhost username", ""],
     ] {
         // The first change finds no size to doubt.
         let mut site = Site::new("");
@@ -374,7 +374,7 @@ async fn sizes_that_were_counted_otherwise_stay_in_doubt_until_since_leaves_them
         site.both_tools_say(&["!another --mqtt-size"]);
 
         for _ in 0..2 {
-            site.restart("");
+            site.restart(later);
             site.wait(DAY * 20).await;
             site.both_tools_say(&["another --mqtt-size"]);
             has(&site.plan(FIRST_LIMIT, None), &["Cannot tell"]);
@@ -384,6 +384,14 @@ async fn sizes_that_were_counted_otherwise_stay_in_doubt_until_since_leaves_them
         has(&site.plan(FIRST_LIMIT, MONTH), &[PASSES]);
         has(&site.suggest(MONTH), &["!another --mqtt-size"]);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_size_of_a_whole_amqp_message_stays_of_use_for_its_body() {
+    let mut site = Site::new("--amqp-size message");
+    site.send("sensor", "state", 100);
+    site.restart("");
+    site.both_tools_say(&["!another --mqtt-size"]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -76,7 +76,7 @@ fn a_limit_on_the_screen_is_short_and_can_be_typed() {
 
 #[tokio::test(start_paused = true)]
 async fn once_has_the_released_sections_and_columns() {
-    let mut site = TestSite::new("--max-message-size 1Ki");
+    let mut site = TestSite::new("--max-message-size 1Ki\n--advertise-mqtt");
     site.skip(86_400).await;
     for vhost in ["a", "b"] {
         site.pass([vhost, "u", "c"], gate::Direction::ToBroker, "t", &[2_000]);

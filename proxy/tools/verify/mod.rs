@@ -17,7 +17,6 @@ mod site;
 mod sockets;
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -60,7 +59,6 @@ enum CheckTopic {
     BrokerRefusal,
     UpstreamPort,
     OtherPorts,
-    Shutdown,
 }
 
 /// The output and the exit code. Fails if no sizegate answers.
@@ -111,7 +109,6 @@ pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
             ),
         });
     }
-    checks.extend(site.default_drain.map(drain_note));
     checks.push(
         CheckTopic::OtherPorts.note("firewalls and network policies cannot be seen from here"),
     );
@@ -130,14 +127,6 @@ pub(crate) fn verify(args: &VerifyArgs) -> Result<EarlyExit, EarlyExit> {
         0 => EarlyExit::done(text),
         _ => EarlyExit::finding(text),
     })
-}
-
-/// The default suits a cluster, and only the operator knows whether the clients have another node.
-fn drain_note(drain: Duration) -> Check {
-    let drain = humantime::format_duration(drain);
-    CheckTopic::Shutdown
-        .note(format!("--drain-timeout is not set, so a restart keeps the ports closed for a drain of up to {drain}"))
-        .advise("On a single node, set --drain-timeout=0s --linger=1s.")
 }
 
 impl Check {

@@ -47,8 +47,7 @@ pub(super) fn check(
         // These are the broker's own decisions, or follow from a refusal.
         BrokerRefusedLogin | Blocked | DroppedAfterDetach => None,
         // These concern clients, and let nothing past the limits.
-        ClientRejected | Ceiling | Tls | LoginRefused | Denied | WouldBeDenied | Unresponsive
-        | Evicted | LeftAtDelivery | JobKept | MissedRefusal | OneAddress | Quota(_)
-        | MemoryShort | MemoryNearHigh => None,
+        ClientRejected | Ceiling | Tls | LoginRefused | Denied | Unresponsive | Evicted
+        | JobKept | MissedRefusal | OneAddress | Quota(_) | MemoryShort | MemoryNearHigh => None,
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use gate::internal::{LimitSign, PROTOCOL_SYNTAXES};
 use gate::policy::{Direction, Policy};
@@ -34,8 +34,6 @@ pub(crate) struct Site {
     pub(crate) are_guests_local: bool,
     /// The upstreams that cannot tell clients with a certificate from others.
     pub(crate) blind_upstreams: Vec<String>,
-    /// The time of the drain, unless the operator has chosen it.
-    pub(crate) default_drain: Option<Duration>,
 }
 
 /// The server's answer.
@@ -50,9 +48,6 @@ pub(super) struct SiteReport {
     pub(super) own_ports: Vec<SocketAddr>,
     #[serde(default)]
     pub(super) are_guests_local: bool,
-    /// The command makes this check, because an older one could not read its topic.
-    #[serde(default)]
-    pub(super) default_drain: Option<Duration>,
 }
 
 impl Site {
@@ -124,7 +119,6 @@ impl Site {
             upstreams: upstreams.map(ToString::to_string).collect(),
             own_ports: listen.chain(&self.operator_ports).copied().collect(),
             are_guests_local: self.are_guests_local,
-            default_drain: self.default_drain,
         }
     }
 

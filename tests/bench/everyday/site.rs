@@ -88,7 +88,11 @@ impl Site {
         let mut proxy = Proxy::spawn_on(self.host(), |folder, address| {
             tls = matches!(self.access, Access::Tls | Access::TlsEverywhere)
                 .then(|| certificate(folder));
-            let usual = command(name, folder, address, upstream, tls.is_some());
+            let mut usual = command(name, folder, address, upstream, tls.is_some());
+            // The devices log in as guest, which this broker permits from any host.
+            if name == NAMES[0] && self.protocol != Protocol::Mqtt {
+                usual.arg("--all-clients-local");
+            }
             match self.access {
                 Access::WebSocket if is_sizegate => with_websocket(&usual),
                 Access::LargeFleet if is_sizegate => under_a_memory_limit(&usual, folder),

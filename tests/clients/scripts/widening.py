@@ -23,7 +23,7 @@ parser.add_argument("broker", help="the IP address of the broker")
 parser.add_argument("--port", type=int, default=0, help="a further port of the broker")
 arguments, flags = parser.parse_known_args()
 socket.setdefaulttimeout(60)
-flags += ["--listen=0.0.0.0:1883", f"--upstream={arguments.broker}:1884", "--admin=127.0.0.1:9090"]
+flags += ["--listen=0.0.0.0:1883", f"--upstream={arguments.broker}:1884", "--admin=127.0.0.1:9090", "--on-broker-down=wait"]
 program = subprocess.Popen([arguments.program, *flags], stderr=subprocess.PIPE, text=True)
 try:
     assert program.stderr and any(" listening " in line for line in program.stderr)

@@ -202,9 +202,9 @@ fn optional_certificates_warn_of_a_pattern_that_a_typed_name_can_match() {
 }
 
 #[test]
-fn required_certificates_without_a_ca_are_accepted_with_a_warning() {
+fn required_certificates_need_a_ca() {
     let certificates = Certificates::new();
-    for (flags, warns) in [
+    for (flags, fails) in [
         (&[][..], false),
         (&["--tls-client-auth=required"], true),
         (
@@ -213,10 +213,10 @@ fn required_certificates_without_a_ca_are_accepted_with_a_warning() {
         ),
     ] {
         let (code, report) = check(&certificates, &[&super::SERVER[..], flags].concat());
-        let warning = "warning: --tls-client-auth required: a listener has no CA";
+        let error = "--tls-client-auth required: a listener has no CA";
         assert_eq!(
-            (code, report.concat().contains(warning)),
-            (Some(0), warns),
+            (code, report.concat().contains(error)),
+            (Some(if fails { 78 } else { 0 }), fails),
             "{report:#?}"
         );
     }

@@ -18,6 +18,6 @@ pub use inspect::explain::{
     Choice, Explanation, Question, Relevance, explain_action, explain_quotas,
 };
 pub use inspect::mistakes::mistake;
-pub use inspect::shadows::{shadowed_client_rules, shadowed_ids};
+pub use inspect::shadows::{ShadowedRule, shadowed_ids, shadowed_rules};
 pub use merge::{Difference, Effect, Origin, RuleList, Surplus, UnitedRule, differences, united};
 pub use overlap::{KeeperRule, RulesInForce, lifted_quotas};

@@ -9,6 +9,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use crate::policy::pattern::Fit;
 use crate::policy::pattern::{Pattern, PatternMap, UserMap, VhostPattern, matches_user};
 use crate::policy::rules::rule::{AnyRule, Group, GroupName, Selector};
+use crate::policy::rules::subject::split_user;
 use crate::policy::{AddressSyntax, Identity};
 
 /// The groups, and the vhosts that some rules name. Both are also the labels for clients in metrics.
@@ -26,6 +27,8 @@ pub(in crate::policy) struct Clients {
     vhosts: PatternMap<VhostPattern, (Fit, Reverse<usize>)>,
     /// The virtual hosts as configured, in the order of their first use.
     vhost_texts: Vec<String>,
+    /// The users in rules and groups, each with a number of its own. Empty unless a virtual host is named.
+    users: UserMap<usize>,
 }
 
 /// Membership in a group through one kind of entry in its list of users. The greatest value is the most
@@ -60,6 +63,8 @@ pub(in crate::policy) struct Reading<'a> {
     who: Identity<'a>,
     /// Whether the client is in the vhost `/`, unless a rule or a group names the vhost in `who`.
     may_imply_vhost: bool,
+    /// Whether the start of its user name is its vhost, if a rule or a group names that.
+    may_split_user: bool,
 }
 
 impl<'a> Reading<'a> {
@@ -68,6 +73,7 @@ impl<'a> Reading<'a> {
         Self {
             who,
             may_imply_vhost: false,
+            may_split_user: false,
         }
     }
 
@@ -85,6 +91,15 @@ impl<'a> Reading<'a> {
         Self {
             who,
             may_imply_vhost,
+            may_split_user: false,
+        }
+    }
+
+    /// Lets an MQTT user name such as `iot:dev` name a vhost, as it does in RabbitMQ.
+    pub(in crate::policy) fn splitting(self, may_split_user: bool) -> Self {
+        Self {
+            may_split_user,
+            ..self
         }
     }
 }
@@ -94,8 +109,8 @@ impl Clients {
         rules: impl IntoIterator<Item = &'a R>,
         groups: &'a [Group],
     ) -> Self {
-        let selectors = rules.into_iter().flat_map(R::selectors);
-        let of_rules = selectors.filter_map(|selector| match selector {
+        let selectors = Vec::from_iter(rules.into_iter().flat_map(R::selectors));
+        let of_rules = selectors.iter().filter_map(|selector| match selector {
             Selector::Vhost(pattern) => Some(pattern),
             _ => None,
         });
@@ -103,12 +118,23 @@ impl Clients {
         let mut clients = Self::default();
         clients.add_vhosts(of_rules.chain(of_groups));
         clients.add_groups(groups);
+        if !clients.vhost_texts.is_empty() {
+            let of_rules = selectors.iter().filter_map(|selector| match selector {
+                Selector::User(pattern) => Some(pattern),
+                _ => None,
+            });
+            let users = of_rules.chain(groups.iter().flat_map(|group| &group.users));
+            for (number, user) in HashSet::<_>::from_iter(users).into_iter().enumerate() {
+                clients.users.insert(user.clone(), number);
+            }
+        }
         clients
     }
 
     /// Finds the vhost and the groups of a client.
     pub(in crate::policy) fn know<'a>(&'a self, reading: Reading<'a>) -> KnownClient<'a> {
-        let mut who = reading.who;
+        let split = reading.may_split_user.then(|| self.split(&reading.who));
+        let mut who = split.flatten().unwrap_or(reading.who);
         let is_vhost_implied =
             reading.may_imply_vhost && !who.vhost.is_some_and(|it| self.names_vhost(it));
         if is_vhost_implied {
@@ -130,6 +156,21 @@ impl Clients {
         }
         client.members.sort_unstable();
         client
+    }
+
+    /// The names with the vhost from the user name, if that vhost is named. None if another reading is named too: the
+    /// server name, or the user name with its colon. The lower limit of both readings then applies.
+    fn split<'a>(&self, who: &Identity<'a>) -> Option<Identity<'a>> {
+        let split = split_user(who, AddressSyntax::Topic)?;
+        let matching = |who: &Identity<'_>| {
+            let mut found = BTreeSet::new();
+            let user = who.user.unwrap_or_default();
+            self.users.find(user, |number| _ = found.insert(number));
+            found
+        };
+        let is_named = |who: &Identity<'_>| who.vhost.is_some_and(|it| self.names_vhost(it));
+        (is_named(&split) && !is_named(who) && matching(who).is_subset(&matching(&split)))
+            .then_some(split)
     }
 
     /// Whether a rule or a group matches this vhost.

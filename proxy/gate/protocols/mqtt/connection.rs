@@ -19,7 +19,6 @@ use crate::policy::AddressSyntax;
 use crate::protocols::Opening;
 use crate::quirks::emqx::DeliveryRefusal;
 use crate::quirks::paho_java_3::PahoJava;
-use crate::quirks::paho_java_5::LongDelivery;
 use crate::timer::earliest;
 use crate::walk::{Decision, FrameHandler, Leftover, Stream};
 
@@ -52,9 +51,6 @@ pub(super) struct Connection {
     pub(super) delivery_refusal: DeliveryRefusal,
     /// The Maximum Packet Size that was advertised to the client.
     pub(super) advertised: Option<u32>,
-    /// A longer delivery becomes the `long_delivery`. It is sizegate's own advertised size until then, or `u32::MAX`.
-    pub(super) watched_from: u32,
-    pub(super) long_delivery: Option<Box<LongDelivery>>,
     /// The length of the longest SUBSCRIBE, UNSUBSCRIBE or AUTH that the broker was sent.
     pub(super) longest_request: u32,
     /// Whether the client has sent a control packet for which a broker may end the connection.
@@ -99,8 +95,6 @@ impl Connection {
             pending_close: None,
             delivery_refusal: DeliveryRefusal::default(),
             advertised: None,
-            watched_from: u32::MAX,
-            long_delivery: None,
             longest_request: 0,
             has_odd_packet: false,
             paho_java: None,
@@ -189,23 +183,15 @@ impl Connection {
         })
     }
 
-    /// The next tick of the two watches that Paho Java needs.
+    /// The next tick of the watch that Paho Java needs.
     #[cold]
     fn next_tick_for_paho(&mut self, now: Instant) -> Option<Instant> {
-        let mut next = self.long_delivery.as_mut().and_then(|it| it.next_tick(now));
         let keep_alive = &mut self.sides.client.walk.keep_alive;
-        if let Some(paho) = &mut self.paho_java {
-            if keep_alive.take_sent() {
-                paho.sent(now);
-            }
-            next = earliest(
-                next,
-                keep_alive
-                    .period()
-                    .and_then(|period| paho.next_tick(period)),
-            );
+        let paho = self.paho_java.as_mut()?;
+        if keep_alive.take_sent() {
+            paho.sent(now);
         }
-        next
+        paho.next_tick(keep_alive.period()?)
     }
 }
 
@@ -330,7 +316,7 @@ impl FrameHandler for Connection {
     #[inline]
     fn next_tick(&mut self, now: Instant) -> Option<Instant> {
         let next = self.answers.next_tick(now);
-        match self.long_delivery.is_none() && self.paho_java.is_none() {
+        match self.paho_java.is_none() {
             true => next,
             false => earliest(next, self.next_tick_for_paho(now)),
         }
@@ -338,7 +324,6 @@ impl FrameHandler for Connection {
 
     fn tick(&mut self, now: Instant) {
         self.answers.tick(now);
-        self.long_delivery.take_if(|it| it.is_survived(now));
         let client = &mut self.sides.client.walk;
         if let (Some(paho), Some(period)) = (&mut self.paho_java, client.keep_alive.period())
             && paho.take_due(period, now)

@@ -58,7 +58,9 @@ impl EndHandler for Connection {
     }
 
     fn takeover_credentials(&self) -> Option<Credentials> {
-        self.guard.identity().client?;
+        // mosquitto's `use_username_as_clientid` makes the user name the id.
+        let who = self.guard.identity();
+        who.client.or(who.user)?;
         let password = self.client.as_ref()?.password_hash;
 
         let mut hash = password.unwrap_or(0);
@@ -71,15 +73,8 @@ impl EndHandler for Connection {
         })
     }
 
-    fn ended(&mut self, ending: Ending) {
+    fn ended(&mut self, _: Ending) {
         self.record_unanswered_release();
-
-        let has_left = ending.side == Some(Side::Client)
-            && matches!(ending.reason, Reason::Closed | Reason::Reset);
-        if let Some(delivery) = self.long_delivery.take().filter(|_| has_left) {
-            let is_remembered = self.guard.stop_advertising();
-            self.guard.notify(delivery.notice(is_remembered));
-        }
     }
 }
 

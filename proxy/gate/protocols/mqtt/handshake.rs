@@ -1,6 +1,6 @@
 //! Reads CONNECT and CONNACK.
 //!
-//! CONNACK advertises the limit as Maximum Packet Size, which applies to every packet. With a limit that is smaller
+//! With `--advertise-mqtt`, CONNACK names the limit as Maximum Packet Size, which applies to every packet. With a limit that is smaller
 //! than a SUBSCRIBE, a client that respects it cannot subscribe.
 
 use parsers::internal::has_shared_subscriptions;
@@ -157,7 +157,6 @@ impl Connection {
                     with_maximum_packet_size(header, whole, ceiling).filter(takes)
             {
                 self.advertised = Some(ceiling);
-                self.watched_from = ceiling;
                 result = Err(Halt::replace(len, lowered, 0));
             } else {
                 self.advertised = own;
@@ -201,16 +200,9 @@ impl Connection {
     /// client. `None` if there is nothing to advertise.
     fn largest_packet(&self) -> Option<u32> {
         // A bridge skips larger messages but counts them as in flight, until it stands still.
-        let is_told = self.client.as_ref().is_some_and(|it| !it.is_bridge);
+        let is_told = self.client.as_ref().is_some_and(|it| !it.is_bridge)
+            && !self.guard.flags().is_mqtt_unadvertised;
         let limits = self.guard.advertised_limits().filter(|_| is_told)?;
-        if self.guard.has_stopped_advertising() {
-            // Paho Java, which pauses before its CONNECT, keeps the last size until a CONNACK names another.
-            return self
-                .guard
-                .sockets
-                .has_client_paused
-                .then_some(MAX_ADVERTISED);
-        }
 
         let limit = limits.largest(Direction::ToBroker).size.0;
         let limit = usize::try_from(limit).ok().filter(|&limit| limit > 0)?;

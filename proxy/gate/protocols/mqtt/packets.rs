@@ -82,7 +82,7 @@ impl Connection {
         }
         let longest = match from {
             Side::Client => u32::MAX,
-            Side::Broker => client.maximum_packet_size.min(self.watched_from),
+            Side::Broker => client.maximum_packet_size,
         };
 
         let mut rest = input;
@@ -154,7 +154,7 @@ impl Connection {
         let mut reason = 0;
         match header.packet_type {
             P::Pubrel => self.read_pubrel(Side::Client, header, packet)?,
-            P::Puback | P::Pubrec if self.answers_broker || self.long_delivery.is_some() => {
+            P::Puback | P::Pubrec if self.answers_broker => {
                 acknowledged = packet_id(header, packet)?;
             }
             P::Subscribe
@@ -177,13 +177,6 @@ impl Connection {
         self.has_odd_packet |= !packet.first().copied().is_some_and(begins_usual_packet);
         if let (Some(id), Some(broker_acks)) = (acknowledged, &mut self.broker_acks) {
             broker_acks.acknowledged(header.packet_type, id);
-        }
-        if let Some(delivery) = &self.long_delivery {
-            let is_unharmed = header.packet_type == P::Pingreq
-                || header.packet_type == P::Disconnect && reason < 0x80;
-            if is_unharmed || acknowledged.is_some_and(|id| delivery.is_acknowledged_by(id)) {
-                self.long_delivery = None;
-            }
         }
 
         match header.packet_type {

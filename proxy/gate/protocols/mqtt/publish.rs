@@ -18,7 +18,6 @@ use super::{Halt, LONGEST_PACKET};
 use crate::contract::{Ceiling, Hints, Recorder, Side, VerdictKind};
 use crate::guard::Excess;
 use crate::policy::{Action, OnOversize, Verdict};
-use crate::quirks::paho_java_5::LongDelivery;
 use crate::settings::releases::Refused;
 use crate::walk::LastFrame;
 
@@ -251,16 +250,6 @@ impl Connection {
     fn passes(&mut self, head: &PublishHead<'_>) {
         let from = head.from;
         let publish = head.publish;
-        let len = head.header.packet_len();
-        // Paho Java applies the advertised size to deliveries too. If the client now leaves, the log names this cause.
-        if from == Side::Broker && len > self.watched_from as usize {
-            let advertised = std::mem::replace(&mut self.watched_from, u32::MAX);
-            self.long_delivery = Some(Box::new(LongDelivery::new(
-                len,
-                advertised as usize,
-                publish.qos,
-            )));
-        }
         if let QoS::AtLeastOnce(id) | QoS::ExactlyOnce(id) = publish.qos {
             // The identifier is in use again, and now the receiver knows it (MQTT 5.0 §4.3.3).
             self.sides.of_mut(from).refused.remove(id);

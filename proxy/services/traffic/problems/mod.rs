@@ -216,7 +216,7 @@ impl ProblemReport {
     }
 
     fn is_denial(&self) -> bool {
-        self.is(&ProblemKind::Denied) || self.is(&ProblemKind::WouldBeDenied)
+        self.is(&ProblemKind::Denied)
     }
 }
 

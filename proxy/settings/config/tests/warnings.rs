@@ -1,7 +1,5 @@
 //! Rules without effect cause a warning, and working rules cause none.
 
-use super::config;
-
 /// The warnings for some flags. A word without dashes is a `--limit` without its size.
 fn warnings(words: &str) -> Vec<String> {
     let flag = |word: &str| {
@@ -14,8 +12,10 @@ fn warnings(words: &str) -> Vec<String> {
     let flags = format!("--listen=:1884 --upstream=broker:1883 {words}");
     let (line, faults) = crate::settings::cli::read(flags.split(' ').map(flag).map(Into::into));
     assert_eq!(faults, [""; 0]);
-    let warnings = super::Setup::check(&line).unwrap().declaration.warnings;
-    warnings.iter().map(ToString::to_string).collect()
+    match super::Setup::check(&line) {
+        Ok(setup) => Vec::from_iter(setup.declaration.warnings.iter().map(ToString::to_string)),
+        Err(problems) => Vec::from_iter(problems.0.iter().map(|it| format!("error: {it}"))),
+    }
 }
 
 #[test]
@@ -70,10 +70,13 @@ fn a_rule_without_effect_is_quoted_with_the_remedy() {
         ("user:/CN=a/O=b", "write CN=a"),
         ("user:CN=a", "--tls-client-ca"),
         ("vhost:+.a", "write vhost:*.a"),
-        ("--protocol=mqtt vhost:a", "--mqtt-vhost username"),
         (
-            "--protocol=mqtt --group=a/g=b group:a/g",
-            "--mqtt-vhost username",
+            "--protocol=mqtt --mqtt-vhost=none vhost:a",
+            "remove --mqtt-vhost none",
+        ),
+        (
+            "--protocol=mqtt --mqtt-vhost=none --group=a/g=b group:a/g",
+            "remove --mqtt-vhost none",
         ),
         ("--protocol=mqtt address:/queues/q", "AMQP address"),
         ("--protocol=amqp091 address:queue://q", "write address:q"),
@@ -155,7 +158,27 @@ fn a_rule_that_detaches_is_quoted_if_there_is_a_receive_limit() {
 }
 
 #[test]
-fn an_ambiguous_value_is_accepted_with_a_warning() {
+fn only_a_certain_mistake_is_an_error() {
+    for (flag, is_error) in [
+        ("--linger=1M", true),
+        ("--local-user=a,b", true),
+        ("--local-user=a*", false),
+        (
+            "--on-oversize-for=user:a=close --on-oversize-for=user:a=reject",
+            true,
+        ),
+        (
+            "--on-oversize-for=user:a=close --on-oversize-for=user:a=close",
+            false,
+        ),
+        ("--limit=client:*=1Ki --limit=user:a=2Ki", false),
+    ] {
+        assert_eq!(warnings(flag)[0].starts_with("error: "), is_error, "{flag}");
+    }
+}
+
+#[test]
+fn an_ambiguous_value_is_named_with_its_remedy() {
     for (flag, remedy) in [
         ("--rate=user:*=100/s", "100B/s for bytes or 100msg/s"),
         ("--rate=10Mb/s", "10MB/s for bytes or 1250000B/s for bits"),
@@ -213,8 +236,6 @@ fn an_ambiguous_value_is_accepted_with_a_warning() {
     let names = warnings(&names.join(" "));
     assert!(!names.concat().contains("peer:"), "{names:?}");
     assert!(!names.concat().contains("remove it"), "{names:?}");
-    let month = config("--listen :1 --upstream b:2 --reload-interval=1M").unwrap();
-    assert_eq!(month.reload_interval.unwrap().as_secs(), 2_630_016);
 }
 
 #[test]

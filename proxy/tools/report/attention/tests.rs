@@ -182,8 +182,8 @@ fn a_client_has_its_own_refusals_and_those_that_it_shares_with_its_user() {
         .iter()
         .map(|it| json!([it.client, it.refusals, it.problems, it.may_withhold]));
     let expected = json!([
-        ["a", [0, 1], [], true],
-        ["b", [1], [], true],
+        ["a", [0, 1], [], false],
+        ["b", [1], [], false],
         ["c", [], [], false],
         ["d", [], [0], false]
     ]);

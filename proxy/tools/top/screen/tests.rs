@@ -93,7 +93,7 @@ pub(crate) fn expect(screen: &str, parts: &[&str]) {
 fn shop() -> FullReport {
     on_paused_clock(async {
         let mut site = TestSite::new(
-            "--max-message-size 1Mi\n--limit vhost:shop=20MB\n--limit user:uploader=8Mi",
+            "--max-message-size 1Mi\n--limit vhost:shop=20MB\n--limit user:uploader=8Mi\n--advertise-mqtt",
         );
         site.pass(
             ["shop", "search", "search-reindex"],

@@ -73,28 +73,43 @@ impl fmt::Display for Shadow<'_> {
     }
 }
 
-/// The rules for rates, connections, actions and advertising that others shadow, each with the reason and the remedy.
-pub fn shadowed_client_rules<'a>(
+/// A rule of any kind that applies to no client, or to hardly any.
+#[derive(Debug)]
+pub struct ShadowedRule<'a> {
+    /// Its text.
+    pub rule: &'a str,
+    /// The text of a rule that comes before it for all its clients, if there is one.
+    pub winner: Option<&'a str>,
+    /// The reason and the remedy.
+    pub hint: String,
+}
+
+/// The rules that others shadow. `spec` is the configuration of the policy.
+pub fn shadowed_rules<'a>(
     policy: &'a Policy,
+    spec: &'a PolicySpec,
     syntaxes: &[AddressSyntax],
-) -> Vec<(&'a str, String)> {
+) -> Vec<ShadowedRule<'a>> {
     let mut found = Vec::new();
+    for direction in Direction::ALL {
+        let (set, rules) = (&policy.sizes.get(direction).set, spec.of(direction).0);
+        found.extend(described(set, rules, syntaxes).map(|(_, it)| it));
+    }
     for (kind, set) in policy.quotas().into_iter().flat_map(|it| it.kinds()) {
-        for (quota, hint) in described(set, set.values(), syntaxes) {
+        for (quota, mut shadowed) in described(set, set.values(), syntaxes) {
             // `--rate user:a=0` is a rule of two kinds, and the other one may apply.
-            found.push(match quota.amount == 0 && kind != QuotaKind::Connections {
-                true => (quota.text(), format!("as a {}, it {hint}", kind.name())),
-                false => (quota.text(), hint),
-            });
+            if quota.amount == 0 && kind != QuotaKind::Connections {
+                shadowed.hint = format!("as a {}, it {}", kind.name(), shadowed.hint);
+                shadowed.winner = None;
+            }
+            found.push(shadowed);
         }
     }
     if let Some(set) = &policy.actions {
-        let actions = described(set, set.values(), syntaxes).into_iter();
-        found.extend(actions.map(|(rule, hint)| (rule.text(), hint)));
+        found.extend(described(set, set.values(), syntaxes).map(|(_, it)| it));
     }
     if let Some(set) = &policy.unadvertised {
-        let unadvertised = described(set, set.values(), syntaxes).into_iter();
-        found.extend(unadvertised.map(|(rule, hint)| (rule.text(), hint)));
+        found.extend(described(set, set.values(), syntaxes).map(|(_, it)| it));
     }
     found
 }
@@ -116,22 +131,37 @@ impl Policy {
     ) -> Vec<(&'a Rule, String)> {
         let of = |direction| {
             let set = &self.sizes.get(direction).set;
-            described(set, spec.of(direction).0, syntaxes)
+            described(set, spec.of(direction).0, syntaxes).map(|(rule, it)| (rule, it.hint))
         };
         Direction::ALL.into_iter().flat_map(of).collect()
     }
 }
 
-/// The rules that apply to no client or to hardly any, each with the reason and the remedy.
-pub(in crate::policy) fn described<'a, R: AnyRule, V>(
+/// The rules that apply to no client or to hardly any.
+fn described<'a, R: AnyRule, V>(
     set: &RuleSet<V>,
     rules: &'a [R],
     syntaxes: &[AddressSyntax],
-) -> Vec<(&'a R, String)> {
+) -> impl Iterator<Item = (&'a R, ShadowedRule<'a>)> + use<'a, R, V> {
     let mut hints = catch_alls::hints(set, rules, syntaxes);
-    let never = find(set, rules, syntaxes).into_iter();
-    hints.extend(never.map(|it| (it.id, (it.rule, it.why.to_string()))));
-    hints.into_values().collect()
+    let mut winners = HashMap::new();
+    for Shadowed { id, rule, why } in find(set, rules, syntaxes) {
+        hints.insert(id, (rule, why.to_string()));
+        if let Shadow::Behind { winner, .. } = why {
+            winners.insert(id, winner.text());
+        }
+    }
+    hints.into_iter().map(move |(id, (rule, hint))| {
+        let (text, winner) = (rule.text(), winners.get(&id).copied());
+        (
+            rule,
+            ShadowedRule {
+                rule: text,
+                winner,
+                hint,
+            },
+        )
+    })
 }
 
 /// What the example for a rule has, if the rule has no selector for it.

@@ -1,8 +1,6 @@
 //! The CONNACK advertises the largest limit, and nothing else in it changes.
 
 use super::*;
-use crate::contract::RelayEvent;
-use crate::internal::Notice;
 
 const TERMS: Terms = Terms::DEFAULT
     .limits([500, 2_000])
@@ -128,90 +126,5 @@ fn answers_follow_the_changed_connack() {
         let text = String::from_utf8_lossy(&answer).replace("limit 100", "limit 500");
         gate.feed(Broker, &connack_with(0, &[]));
         assert_eq!(String::from_utf8_lossy(&gate.sent_to(Client)), text);
-    }
-}
-
-/// Whether the limit is still advertised to a client that got this delivery, did that, and ended in this way.
-fn advertises_after(delivery: &[u8], then: impl Fn(&mut TestGate), ending: Ending) -> bool {
-    let settings = TERMS.settings();
-    let open = |terms: Terms, has_paused: bool| {
-        let mut gate = terms.has_paused(has_paused).open_with("mqtt", &settings);
-        gate.forwards(Client, connect(V5, &[], 0, &[]));
-        gate.feed(Broker, &connack(V5, 0));
-        gate.sent_to(Client);
-        gate
-    };
-    let mut gate = open(TERMS, false);
-    gate.forwards(Broker, delivery);
-    then(&mut gate);
-    gate.gate.handle_event(RelayEvent::Ended(ending));
-    gate.replace_settings(TERMS);
-    let notice = gate.take_notice();
-    let again = |has_paused| {
-        open(TERMS.peer("10.8.0.2"), has_paused)
-            .gate
-            .info()
-            .advertised
-    };
-    let advertises = again(false).is_some();
-    let to_paho_java = if advertises { 500 } else { 268_435_455 };
-    assert_eq!(again(true), Some(to_paho_java));
-    let expected = Notice::LeftAtDelivery {
-        size: 501,
-        advertised: 500,
-        is_remembered: true,
-    };
-    assert_eq!(notice, (!advertises).then_some(expected));
-    advertises
-}
-
-#[test]
-fn a_client_that_leaves_at_a_delivery_over_the_advertised_limit_is_advertised_none() {
-    let (left, nothing) = (Ending::by(Client, Reason::Reset), |_: &mut TestGate| {});
-    let sends = |packet: Vec<u8>| move |gate: &mut TestGate| gate.forwards(Client, &packet);
-    for qos in [0, 1, 2] {
-        let long = publish_of(V5, qos, 7, 501);
-        assert!(!advertises_after(&long, nothing, left));
-        assert!(!advertises_after(&long, sends(ack(0x40, 6)), left));
-        assert!(advertises_after(
-            &publish_of(V5, qos, 7, 500),
-            nothing,
-            left
-        ));
-        assert!(advertises_after(
-            &long,
-            nothing,
-            Ending::by(Broker, Reason::Closed)
-        ));
-        assert!(advertises_after(&long, sends(vec![0xE0, 0]), left));
-        assert!(advertises_after(&long, sends(vec![0xC0, 0]), left));
-        assert_eq!(advertises_after(&long, sends(ack(0x40, 7)), left), qos > 0);
-        let stays = |gate: &mut TestGate| assert_eq!(gate.tick(), qos == 0);
-        assert_eq!(advertises_after(&long, stays, left), qos == 0);
-    }
-}
-
-#[test]
-fn a_client_without_an_id_that_leaves_at_a_delivery_changes_nothing_for_others() {
-    let settings = TERMS.settings();
-    let without_id = [&text("MQTT")[..], &[V5, 2, 0, 60, 0], &text("")].concat();
-    let assigned_id = [&[0x12][..], &text("auto-1")].concat();
-    for _ in 0..2 {
-        let mut gate = TERMS.open_with("mqtt", &settings);
-        gate.forwards(Client, packet(0x10, &without_id));
-        gate.feed(Broker, &connack_with(0, &assigned_id));
-        gate.sent_to(Client);
-        assert_eq!(gate.gate.info().advertised, Some(500));
-        gate.forwards(Broker, publish_of(V5, 0, 0, 501));
-        gate.gate
-            .handle_event(RelayEvent::Ended(Ending::by(Client, Reason::Reset)));
-        let notice = gate.take_notice();
-        assert!(matches!(
-            notice,
-            Some(Notice::LeftAtDelivery {
-                is_remembered: false,
-                ..
-            })
-        ));
     }
 }

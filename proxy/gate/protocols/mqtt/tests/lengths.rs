@@ -50,7 +50,7 @@ fn a_control_packet_passes_only_if_its_fields_fill_it() {
                 V5 => (vec![0], sized(&user_property(len))),
                 _ => (vec![], vec![]),
             };
-            let id = vec![0, 1];
+            let id = [0, 1];
             let filters = [text("a"), text(&"b".repeat(len / 2))];
             let subscriptions = filters.clone().map(|filter| [filter, vec![1]].concat());
             for first in [0x40, 0x50, 0x62, 0x70] {

@@ -54,6 +54,8 @@ async fn a_dead_link_and_other_names_delay_no_login() {
 
     let nameless = Connect {
         client: "",
+        user: None,
+        password: None,
         ..DEVICE
     };
     let other_user = Connect {
@@ -195,6 +197,36 @@ async fn a_login_that_has_waited_passes_little_of_that_on() {
 
     site.old = second;
     assert!(site.log_in(&DEVICE).await < SECOND / 10);
+}
+
+const CAMERA: Connect<'_> = Connect {
+    client: "",
+    ..DEVICE
+};
+
+#[tokio::test(start_paused = true)]
+async fn a_login_without_an_id_waits_for_the_last_picture_of_its_user() {
+    let mut site = Site::with(Setting::default().shared(), Transport::Tcp, &CAMERA).await;
+    assert!(site.log_in(&CAMERA).await < AT_ONCE, "nothing was sent");
+
+    let mut site = Site::with(Setting::default().shared(), Transport::Tcp, &CAMERA).await;
+    site.stall();
+    site.old.client.socket.close();
+    let mut new = site.connect(&CAMERA, BROKER_IS_UP).await;
+    assert_eq!(site.wait(&mut new, SECOND).await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_busy_neighbour_without_an_id_delays_a_login_only_for_a_moment() {
+    for transport in [Transport::Tcp, Transport::Tls, Transport::WebSocket] {
+        let mut site = Site::with(Setting::default().shared(), transport, &CAMERA).await;
+        site.old.client.send(SMALL);
+        let (start, mut new) = (Instant::now(), site.connect(&CAMERA, BROKER_IS_UP).await);
+        while site.wait(&mut new, AT_ONCE / 2).await.is_none() {
+            site.old.client.send(SMALL);
+        }
+        assert!(start.elapsed() < SECOND / 5, "{:?}", start.elapsed());
+    }
 }
 
 /// A sizegate with one connection that its broker has accepted, and that has been silent for a second.
