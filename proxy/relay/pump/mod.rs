@@ -178,7 +178,8 @@ impl<S: Socket> Pump<S> {
     /// Gives the login its position among those of its client, unless it has one.
     fn register_login(&mut self, cx: &Context<'_>) {
         if self.takeover.is_none() {
-            self.takeover = Takeover::register(cx, &self.shared, &*self.gate, &self.record);
+            let read = self.directions.of(Side::Client).received();
+            self.takeover = Takeover::register(cx, &self.shared, &*self.gate, &self.record, read);
         }
     }
 

@@ -47,6 +47,8 @@ pub(in crate::relay) struct Takeover {
     has_released_backlog: bool,
     /// None if the client has an id.
     backlog: Option<Backlog>,
+    /// The client's bytes that had been read at its login.
+    read_at_login: u64,
 }
 
 /// How far a connection without a client id has come with the messages for which a login waits.
@@ -55,9 +57,13 @@ enum Backlog {
     Unawaited,
     /// So many of the client's bytes had arrived when the login came.
     Arrived(u64),
-    /// These are read. The message with this number follows the one that may have been on its way.
-    Read(u32),
-    /// That message began at this time, so the client lives.
+    /// These are read. A further message may have been in the network. It has come once the message `next` begins, and
+    /// is expected only `until` then, because the rest of a slow upload had not been sent yet.
+    Read {
+        next: u32,
+        until: Instant,
+    },
+    /// The client went on at this time.
     Passed(Instant),
 }
 
@@ -68,6 +74,7 @@ impl Takeover {
         shared: &Relay,
         gate: &dyn RelayGate,
         record: &ConnectionRecord,
+        read_at_login: u64,
     ) -> Option<Self> {
         let credentials = gate.takeover_credentials()?;
         let registry = &shared.services.pending_clients.logins;
@@ -90,6 +97,7 @@ impl Takeover {
             last_forwarded: None,
             has_released_backlog: false,
             backlog: names.client.is_none().then_some(Backlog::Unawaited),
+            read_at_login,
         })
     }
 
@@ -207,6 +215,7 @@ impl Takeover {
             return false;
         };
         let (unread, has_left) = (client.unread(), client.disconnect_reason().is_some());
+        let patience = MIN_SILENCE + 2 * client.status().round_trip;
         let (sent, is_within_message) = (
             directions.sent_messages,
             directions.is_client_within_frame(),
@@ -216,9 +225,8 @@ impl Takeover {
             from_client.received(),
             from_client.awaits() == Awaited::Input,
         );
-        // The messages of this turn are not counted yet.
         let is_silent =
-            sent == 0 && unread == 0 && !is_within_message && from_client.carried() == 0;
+            read == self.read_at_login && sent == 0 && unread == 0 && !is_within_message;
         if is_silent || has_left {
             return is_silent;
         }
@@ -226,9 +234,14 @@ impl Takeover {
         self.backlog = Some(match backlog {
             Backlog::Unawaited => Backlog::Arrived(read + unread),
             Backlog::Arrived(end) if is_accepted && (read > end || read == end && is_drained) => {
-                Backlog::Read(sent.wrapping_add(if is_within_message { 1 } else { 2 }))
+                Backlog::Read {
+                    next: sent.wrapping_add(if is_within_message { 1 } else { 2 }),
+                    until: now + patience,
+                }
             }
-            Backlog::Read(next) if sent.wrapping_sub(next).cast_signed() >= 0 => {
+            Backlog::Read { next, until }
+                if sent.wrapping_sub(next).cast_signed() >= 0 || now >= until && is_drained =>
+            {
                 Backlog::Passed(now)
             }
             Backlog::Passed(since) => return now >= since + READ_TIME,

@@ -229,6 +229,20 @@ async fn a_busy_neighbour_without_an_id_delays_a_login_only_for_a_moment() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_login_without_an_id_does_not_wait_for_the_end_of_a_slow_upload() {
+    let mut site = Site::with(Setting::default().shared(), Transport::Tcp, &CAMERA).await;
+    let upload = support::message("mqtt", 0, 400);
+    let (head, rest) = upload.split_at(20);
+    site.old.client.send(head);
+    let (start, mut new) = (Instant::now(), site.connect(&CAMERA, BROKER_IS_UP).await);
+    let mut rest = rest.chunks(1);
+    while site.wait(&mut new, AT_ONCE).await.is_none() {
+        site.old.client.send(rest.next().unwrap());
+    }
+    assert!(start.elapsed() < SECOND / 2, "{:?}", start.elapsed());
+}
+
 /// A sizegate with one connection that its broker has accepted, and that has been silent for a second.
 struct Site {
     shared: Arc<Relay>,
