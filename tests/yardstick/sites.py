@@ -63,6 +63,7 @@ class Site:
         self.certificate, self.key = folder / "server.crt", folder / "server.key"
         self.ca = folder / "ca.crt"
         self.servers: list[tuple[subprocess.Popen[bytes], Path, int]] = []
+        self.ready = 0
         self.further_logs: list[Path] = []
         """The logs of the sizegates that a single play has started."""
         self.nodes: dict[int, list[str]] = {}
@@ -106,7 +107,9 @@ class Site:
         return server.pid
 
     def wait_until_ready(self) -> None:
-        for server, log, port in self.servers:
+        """Waits for the new servers. An earlier sizegate may have closed its port, because a play has moved its broker."""
+        new, self.ready = self.servers[self.ready :], len(self.servers)
+        for server, log, port in new:
             wait_for(lambda server=server, port=port: server.poll() is not None or accepts(port), seconds=240)
             assert server.poll() is None, f"{log.name}: {log.read_text()}"
 

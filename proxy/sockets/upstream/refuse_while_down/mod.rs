@@ -12,7 +12,8 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
-use super::socket::DialPurpose;
+use super::socket::{DialPurpose, open};
+use super::stagger::first_connected;
 use super::{ConnectError, Route, connect_to_any};
 use crate::services::brokers::BrokerStates;
 use crate::settings::cli::Upstream;
@@ -92,7 +93,15 @@ impl BrokerWatch {
         let began = Instant::now();
         let check = || {
             let upstream = self.upstream.clone();
+            let known = self.route.name().and_then(|name| name.last_known());
             async move {
+                // Steady look-ups would load the name service, and keep an address in its caches after a move.
+                if let Some(addresses) = known {
+                    let check = first_connected(addresses, |it| open(it, DialPurpose::Watch));
+                    if matches!(timeout(KNOWN_WAIT, check).await, Ok(Ok(_))) {
+                        return Ok(());
+                    }
+                }
                 connect_to_any(&upstream, DialPurpose::Watch)
                     .await
                     .map(drop)
@@ -146,6 +155,8 @@ impl BrokerWatch {
 
 /// The longest time for which a silent broker delays the start.
 const START_WAIT: Duration = Duration::from_millis(500);
+/// How long the last known address of a name may be silent before the name is looked up again.
+const KNOWN_WAIT: Duration = Duration::from_millis(400);
 /// The shortest time between two checks, however many connections end.
 const MIN_PAUSE: Duration = Duration::from_millis(60);
 /// The further time until the next check, if no connection ends.
