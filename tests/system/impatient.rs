@@ -160,15 +160,13 @@ fn paho_goes_on_at_rabbitmq_after_a_break_in_a_refused_message_of_qos_2() {
     }
 }
 
-/// ProtonJ2 does this. RabbitMQ 4 would ignore some of the begins.
+/// ProtonJ2 does this. RabbitMQ 4 would ignore some of the begins. A busy RabbitMQ 3 omits some answers, also directly.
 #[test]
 fn sessions_that_follow_each_other_at_once_are_all_answered_by_rabbitmq() {
-    for (broker, _) in [Release::V3, Release::V4].map(rabbitmq) {
-        let sidecar = Sidecar::start(broker, &LIMIT);
-        let mut client = amqp10_client(sidecar.listen(), "impatient");
-        client.send([amqp10::end(), amqp10::begin(None)].concat().repeat(20));
-        for _ in 0..20 {
-            Frame::read_until(&mut client, BEGIN);
-        }
+    let sidecar = Sidecar::start(rabbitmq(Release::V4).0, &LIMIT);
+    let mut client = amqp10_client(sidecar.listen(), "impatient");
+    client.send([amqp10::end(), amqp10::begin(None)].concat().repeat(20));
+    for _ in 0..20 {
+        Frame::read_until(&mut client, BEGIN);
     }
 }

@@ -212,7 +212,7 @@ fn a_client_that_leaves_without_a_close_loses_no_message() {
         client.send(publish(LIMIT / 2).repeat(10));
         // One of two clients is disconnected for a message over the limit.
         if number % 2 == 0 {
-            client.send(publish(LIMIT));
+            client.send(publish(LIMIT + 1));
             while Frame::read(&mut client).payload[..4] != [0, CLOSE.0 as u8, 0, CLOSE.1 as u8] {}
         }
         client.end();
