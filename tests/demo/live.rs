@@ -18,7 +18,7 @@ use crate::{Done, amqp091, start_sidecar};
 pub(crate) fn run(mqtt_broker: SocketAddr) -> Done<()> {
     let amqp_broker = amqp091::start_broker()?;
     let sidecar = start_sidecar(&format!(
-        "sizegate --live=127.0.0.1:0 --admin=off --drain-timeout=0s --linger=0s --max-message-size=256Ki \
+        "sizegate --live=127.0.0.1:0 --admin=off --linger=0s --advertise-mqtt --max-message-size=256Ki \
          --limit=user:camera=1Mi --limit=vhost:media=2MB --limit=user:billing=512Ki \
          --listen=127.0.0.1:0 --upstream={mqtt_broker} --listen=127.0.0.1:0 --upstream={amqp_broker}"
     ))?;
