@@ -124,6 +124,8 @@ def running(broker: Broker, program: Path, folder: Path) -> Iterator[None]:
             flags = (
                 f"--listen tcp://127.0.0.1:{port + SIZEGATE_OFFSET} --upstream 127.0.0.1:{port} --admin off"
                 f" --max-message-size {LIMIT} --limit {roomy} --max-receive-size {LIMIT} --receive-limit {roomy}"
+                # The verdicts count whole messages, so sizegate has to count the properties too.
+                " --amqp-size message"
             )
             log = folder / f"sizegate-{port}.log"
             servers.enter_context(server([program, *flags.split()], log, [port + SIZEGATE_OFFSET]))
