@@ -24,6 +24,7 @@ from ends import PLAYED_ALONE
 from libraries import LIBRARIES
 from play import DELAY, NO_REASON, UNTOLD, Case, Faults, Play
 from scenarios import (
+    FIRST_NAME_DELAYS,
     SCENARIOS,
     WITH_A_NAME_SERVER,
     backlog_under_a_rate,
@@ -66,14 +67,14 @@ def open_ways(site: Site, chosen: list[Case], programs: dict[str, Path]) -> dict
         # A pause would hold up all other clients of the broker, and the debt of a backlog those of its sizegate.
         # So would a slow name server.
         broker = site.broker if case.scenario in (broker_pauses, backlog_under_a_rate, *WITH_A_NAME_SERVER) else shared_broker
-        by_name = case.scenario in WITH_A_NAME_SERVER
+        name_delay = FIRST_NAME_DELAYS.get(case.scenario, 0.0) if case.scenario in WITH_A_NAME_SERVER else None
         ways[case] = {DIRECT: broker(case.broker, LIMIT)}
         for way, program in programs.items():
             # The clients log in as guest, which these brokers permit from any host.
             is_guest_refused = case.broker.startswith("RabbitMQ") and case.broker != RABBITMQ_FOR_MQTT
             wanted = f"{case.flags} --all-clients-local".strip() if is_guest_refused else case.flags
             flags = wanted if way == BUILD else known_flags(program, wanted)
-            ways[case][way] = sizegate(program, broker(case.broker, None), flags, case.memory, by_name=by_name)
+            ways[case][way] = sizegate(program, broker(case.broker, None), flags, case.memory, name_delay=name_delay)
     return ways
 
 

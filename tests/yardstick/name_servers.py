@@ -15,9 +15,9 @@ hosts = itertools.count(1)
 class NameServer:
     """Answers one query at a time. As in Kubernetes, three search domains make eight queries of each look-up."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, delay: float) -> None:
         self.broker = "127.0.0.1"
-        self.delay = 0.0
+        self.delay = delay
         """The seconds for each query."""
         self.queries_to_lose = 0
         self.queries_to_fail = 0

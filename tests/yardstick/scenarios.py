@@ -42,6 +42,7 @@ RECEIVE_LIMIT = "--max-receive-size 1000"
 TWO_THREADS = "--threads 2"
 NO_BUDGET = "--buffer-memory=0"
 QUICK_DRAIN = "--drain-timeout 0s"
+CLUSTER_DRAIN = "--drain-timeout 25s"
 LONG_DRAIN = "--drain-timeout 30m"
 WAIT_FOR_JOBS = f"{LONG_DRAIN} --drain-jobs wait"
 
@@ -650,7 +651,6 @@ def old_broker_still_runs(play: Play) -> None:
     """The broker moves, and the name server is always slow."""
     with play.site.second_mosquitto(play.entrance.broker):
         if server := play.entrance.name_server:
-            server.delay = 0.15
             visit_old_broker(play, server)
             # A look-up that still runs would give the next client the old address.
             time.sleep(2)
@@ -697,6 +697,8 @@ WITH_A_NAME_SERVER = (
     old_broker_has_vanished,
 )
 """Their sizegates know the broker only by its name. The direct client uses the broker's address."""
+FIRST_NAME_DELAYS: dict[Callable[[Play], None], float] = {old_broker_still_runs: 0.15}
+"""The seconds for each query from the start on, because sizegate looks its broker up before the first client."""
 LOCAL, REMOTE, REMOTE_TLS = (False, False), (True, False), (True, True)
 # The long scenarios come first, so that the short ones run beside them.
 SCENARIOS = [
@@ -765,6 +767,6 @@ SCENARIOS = [
     Scenario(events_during_a_shutdown, ["pika"], sends_large=False, paths=(REMOTE,), flags=WAIT_FOR_JOBS),
     Scenario(job_returns_in_a_shutdown, AMQP_CLIENTS, sends_large=False, paths=(REMOTE,), flags=LONG_DRAIN),
     Scenario(events_stay_in_a_shutdown, ["pika"], sends_large=False, paths=(REMOTE,), flags=LONG_DRAIN),
-    Scenario(short_job_during_a_shutdown, ["paho"], sends_large=False, paths=(REMOTE,)),
+    Scenario(short_job_during_a_shutdown, ["paho"], sends_large=False, paths=(REMOTE,), flags=CLUSTER_DRAIN),
     Scenario(broker_returns, ["pika select", "pika asyncio"], sends_large=False, paths=(REMOTE,)),
 ]

@@ -203,10 +203,12 @@ class Site:
     def rabbitmqctl(self, entrance: Entrance, *words: str) -> None:
         subprocess.run([RABBITMQ, *self.nodes[entrance.broker], "rabbitmqctl", *words], check=True, capture_output=True)
 
-    def sizegate(self, program: Path, broker: Entrance, further_flags: str, memory: int | None, *, by_name: bool) -> Entrance:
-        """Starts a sizegate with nothing but a limit and these flags."""
+    def sizegate(
+        self, program: Path, broker: Entrance, further_flags: str, memory: int | None, *, name_delay: float | None
+    ) -> Entrance:
+        """Starts a sizegate with nothing but a limit and these flags. With `name_delay`, it knows its broker by a name."""
         plain, tls = next(ports), next(ports)
-        host, name_server = (NAME, NameServer(self.folder)) if by_name else ("127.0.0.1", None)
+        host, name_server = ("127.0.0.1", None) if name_delay is None else (NAME, NameServer(self.folder, name_delay))
         entrance = Entrance(plain, tls, broker.plain, broker.broker_process, program=program, flags=further_flags)
         command, group = self.sizegate_command(entrance, f"{host}:{broker.plain}"), None
         if name_server:
