@@ -129,6 +129,10 @@ fn run(name: &str, case: Case, repetitions: u32, profile: &str) -> f64 {
                     .get_args()
                     .filter(|&flag| case != Case::LoggedConnection || flag != QUIET),
             );
+            // The checks of the broker's port go by the clock too.
+            if ["sizegate", EARLIER].contains(&name) {
+                valgrind.arg("--on-broker-down=wait");
+            }
             valgrind
         })
     };
