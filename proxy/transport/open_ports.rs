@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, ErrorKind};
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 
 /// A listening socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -42,6 +42,28 @@ pub(crate) fn listening() -> io::Result<BTreeMap<OpenPort, Inode>> {
         further => ports.extend(further?),
     }
     Ok(ports)
+}
+
+/// Only an address of this namespace can be bound.
+pub(crate) fn is_own(ip: IpAddr) -> bool {
+    ip.is_loopback() || UdpSocket::bind((ip, 0)).is_ok()
+}
+
+/// The one Unix account that listens at `HOST:PORT` in this namespace. No name but `localhost` is looked up.
+pub(crate) fn owner_of(server: &str) -> Option<u32> {
+    let address = match server.strip_prefix("localhost:") {
+        Some(port) => SocketAddr::from((Ipv4Addr::LOCALHOST, port.parse().ok()?)),
+        None => server.parse().ok()?,
+    };
+    let ip = Some(address.ip().to_canonical()).filter(|ip| is_own(*ip))?;
+
+    let takes = |it: &SocketAddr| {
+        it.port() == address.port() && (it.ip() == ip || it.ip().is_unspecified())
+    };
+    let ports = listening().ok()?.into_keys();
+    let mut owners = ports.filter(|it| takes(&it.address)).map(|it| it.owner);
+    let first = owners.next()?;
+    owners.all(|owner| owner == first).then_some(first)
 }
 
 fn listeners_in(table: impl BufRead, order: TableOrder) -> io::Result<BTreeMap<OpenPort, Inode>> {

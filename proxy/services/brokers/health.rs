@@ -3,6 +3,7 @@
 //! Configured brokers are known from the start. Original destinations are learned from clients, so
 //! their number is limited, and they are forgotten when they seem to have been replaced.
 
+use crate::transport::open_ports;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -43,6 +44,7 @@ pub(crate) struct BrokerState {
     pub(crate) is_rabbitmq: bool,
     /// The logins that it has accepted from an address that is not loopback, since it was last down.
     remote_guests: GuestLogins,
+    owner: PortOwner,
     is_configured: bool,
     was_ever_up: bool,
     last_client: Option<Instant>,
@@ -52,6 +54,15 @@ pub(crate) struct BrokerState {
     last_missed: Option<Instant>,
     /// When a client last failed in a way that no probe can test; none if the broker has accepted a client since.
     untestable_failure: Option<Instant>,
+}
+
+/// The Unix account that listens on a broker's port.
+#[derive(Clone, Copy, Debug, Default)]
+enum PortOwner {
+    #[default]
+    Unread,
+    /// None if the port is elsewhere.
+    Read(Option<u32>),
 }
 
 impl BrokerStates {
@@ -110,15 +121,27 @@ impl BrokerStates {
         }
     }
 
-    /// Whether any broker on the host of this one has called itself RabbitMQ. Its port for MQTT never does.
-    pub(crate) fn shares_host_with_rabbitmq(&self, broker: &str) -> bool {
-        fn host(broker: &str) -> Option<&str> {
-            Some(broker.rsplit_once(':')?.0)
-        }
+    /// Whether the Unix account that listens on this broker's port also listens on one that has called itself RabbitMQ.
+    /// Its port for MQTT never does.
+    pub(crate) fn belongs_to_rabbitmq(&self, broker: &str) -> bool {
         let states = lock(&self.states);
-        states
-            .iter()
-            .any(|(other, state)| state.is_rabbitmq && host(other) == host(broker))
+        let known = states.iter().filter(|(_, state)| state.is_rabbitmq);
+        let known = Vec::from_iter(known.map(|(address, _)| address.clone()));
+        drop(states);
+
+        let is_own = |owner| known.iter().any(|it| self.owner(it) == Some(owner));
+        !known.is_empty() && self.owner(broker).is_some_and(is_own)
+    }
+
+    /// The Unix account that listens on a broker's port. The kernel's table is read once for each life of that broker.
+    fn owner(&self, broker: &str) -> Option<u32> {
+        let known = lock(&self.states).get(broker)?.owner;
+        if let PortOwner::Read(owner) = known {
+            return owner;
+        }
+        let owner = open_ports::owner_of(broker);
+        lock(&self.states).get_mut(broker)?.owner = PortOwner::Read(owner);
+        owner
     }
 
     /// See [`BrokerState::is_rabbitmq`].
@@ -264,6 +287,7 @@ impl BrokerStates {
                 self.limits.forget(broker);
                 self.cuts.forget(broker);
                 state.remote_guests = GuestLogins::default();
+                state.owner = PortOwner::Unread;
             }
             state.is_up = Some(result.is_ok());
             state.was_ever_up |= result.is_ok();
@@ -326,6 +350,38 @@ mod tests {
 
     const UP: &Result<(), ()> = &Ok(());
     const DOWN: &Result<(), ()> = &Err(());
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn a_port_belongs_to_rabbitmq_only_if_one_account_listens_on_both_here() {
+        let sockets = [(); 3].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+        let [amqp, mqtt, foreign] = (sockets.each_ref()).map(|it| it.local_addr().unwrap().port());
+        let [amqp, own, named, remote, foreign] = [
+            format!("127.0.0.1:{amqp}"),
+            format!("127.0.0.1:{mqtt}"),
+            format!("localhost:{mqtt}"),
+            format!("192.0.2.1:{mqtt}"),
+            format!("127.0.0.1:{foreign}"),
+        ];
+        let brokers = brokers();
+        let all = [&own, &named, &remote, &foreign];
+        for broker in all.into_iter().chain([&amqp]) {
+            brokers.dialled(broker, UP);
+        }
+        // Only root could open a socket under another account.
+        let owner = PortOwner::Read(Some(4_123_456));
+        lock(&brokers.states).get_mut(&foreign).unwrap().owner = owner;
+
+        let belong = || all.map(|broker| brokers.belongs_to_rabbitmq(broker));
+        assert_eq!(belong(), [false; 4]);
+        brokers.set_rabbitmq(&amqp, true);
+        assert_eq!(belong(), [true, true, false, false]);
+
+        // Another program may have taken the port after an outage.
+        brokers.dialled(&foreign, DOWN);
+        brokers.dialled(&foreign, UP);
+        assert_eq!(belong(), [true, true, false, true]);
+    }
 
     fn brokers() -> BrokerStates {
         BrokerStates::new(IntGauge::new("up", "up").unwrap())

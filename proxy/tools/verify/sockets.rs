@@ -1,8 +1,9 @@
 //! Finds out which brokers are in this network namespace. This needs no privilege, and sends nothing to a broker.
 
+use crate::transport::open_ports::is_own;
 use std::collections::BTreeSet;
 use std::fs;
-use std::net::{IpAddr, SocketAddr, ToSocketAddrs, UdpSocket};
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
@@ -93,11 +94,6 @@ impl<'a> LocatedBroker<'a> {
             also_published: beside.map(|port| **port).collect(),
         }
     }
-}
-
-/// Only an address of this namespace can be bound.
-fn is_own(ip: IpAddr) -> bool {
-    ip.is_loopback() || UdpSocket::bind((ip, 0)).is_ok()
 }
 
 /// Names the Unix account of a socket, and its program if that can be seen.
