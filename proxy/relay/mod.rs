@@ -68,11 +68,6 @@ impl Relay {
         self.services.settings.current()
     }
 
-    /// Whether brokers are shown issued certificates.
-    fn has_issuer(&self) -> bool {
-        self.flags.upstream_tls_issuer.is_some()
-    }
-
     #[inline]
     fn memory(&self) -> &Memory {
         &self.services.memory

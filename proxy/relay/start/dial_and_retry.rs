@@ -79,8 +79,9 @@ fn record_attempt<T>(shared: &Relay, broker: &str, result: Result<&T, &ConnectEr
 pub(in crate::relay) fn record_failure(shared: &Relay, broker: &str, error: &ConnectError) {
     record_attempt::<()>(shared, broker, Err(error));
     // A probe presents no issued certificate, and does not follow a redirect back to sizegate.
-    let rejects_issuer =
-        shared.has_issuer() && error.may_reject_certificate() && !is_about_client(shared, error);
+    let rejects_issuer = shared.settings().policy.has_issuer()
+        && error.may_reject_certificate()
+        && !is_about_client(shared, error);
     if rejects_issuer || matches!(error, ConnectError::Loop) {
         shared.services.brokers.failed_untestably(broker);
     }
@@ -88,7 +89,7 @@ pub(in crate::relay) fn record_failure(shared: &Relay, broker: &str, error: &Con
 
 /// With an issuer, a broker that refuses one client's lack of a certificate still serves the others.
 fn is_about_client(shared: &Relay, error: &ConnectError) -> bool {
-    shared.has_issuer() && error.may_lack_certificate()
+    shared.settings().policy.has_issuer() && error.may_lack_certificate()
 }
 
 /// Counts a broker that closed its connection before it sent anything as unreachable.

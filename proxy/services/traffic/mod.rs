@@ -343,7 +343,7 @@ impl Traffic {
 
     fn add_large(&self, large: NotedMessage) {
         let smallest = lock(&self.noted).add_large(large);
-        self.sampling.least_of_largest.store(smallest, Relaxed);
+        self.sampling.follow_largest(smallest);
     }
 
     /// Records what the system's clock shows now.
@@ -393,7 +393,7 @@ impl Traffic {
                 self.addresses.begin_period();
             }
             let smallest = lock(&self.noted).forget(now);
-            self.sampling.least_of_largest.store(smallest, Relaxed);
+            self.sampling.follow_largest(smallest);
         }
     }
 

@@ -1,6 +1,5 @@
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, LazyLock};
 
 use gate::Histogram;
@@ -276,11 +275,11 @@ fn without_a_budget_a_connection_notes_a_few_large_deliveries_in_a_second() {
 
 #[test]
 fn the_search_for_addresses_hides_no_large_delivery() {
-    for (least_of_largest, small) in [(0, 50), (20_000, 9_000)] {
+    for (least_of_largest, small) in [(None, 50), (Some(20_000), 9_000)] {
         let (scene, connection) = (Scene::new(), &mut ConnectionTraffic::default());
         let limits = Arc::new(unlimited()).identify(&Identity::default(), AddressSyntax::Topic);
         let (traffic, sampling) = (&scene.traffic, &scene.traffic.sampling);
-        sampling.least_of_largest.store(least_of_largest, Relaxed);
+        sampling.follow_largest(least_of_largest);
         let mut deliver = |address: &str, size| {
             let message = JudgedMessage {
                 direction: Direction::ToClient,

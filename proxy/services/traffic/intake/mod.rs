@@ -21,7 +21,6 @@ pub(super) mod sampler;
 
 use std::cmp::Reverse;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 
 use gate::RefusedIds;
 use policy::{Direction, JudgedMessage, SetBy, VerdictKind};
@@ -111,7 +110,7 @@ impl Traffic {
         let novelty = self.add_note(connection, fields, &note);
         if note.verdict == VerdictKind::Allowed {
             // A new address is offered even if it is small: it may displace a user that crowds the list.
-            if novelty == Novelty::New || size > self.sampling.least_of_largest.load(Relaxed) {
+            if novelty == Novelty::New || self.sampling.is_among_largest(size) {
                 self.add_large(note.message.clone());
             }
             let sampler = &mut connection.sampler;

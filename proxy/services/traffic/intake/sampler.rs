@@ -20,6 +20,7 @@
 //! ```
 
 use std::num::NonZeroU32;
+use std::sync::atomic::AtomicBool;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use gate::Meter;
@@ -32,8 +33,8 @@ use crate::services::traffic::ByDirection;
 #[derive(Debug, Default)]
 pub(crate) struct Sampler {
     progress: ByDirection<Progress>,
-    /// The second of its latest turn, from 1; 0 before the first turn.
-    second: u32,
+    /// The second of its latest turn.
+    second: Option<u32>,
     /// This connection, since it last began anew.
     scope: RepeatScope,
 }
@@ -63,7 +64,9 @@ struct Progress {
 pub(crate) struct SharedSampling {
     pub(crate) budgets: ByDirection<SampleBudget>,
     /// The size that a message must exceed to be in the list of the largest. Any size does while that list has room.
-    pub(crate) least_of_largest: AtomicU64,
+    least_of_largest: AtomicU64,
+    /// Whether that list is full, which takes many users or addresses.
+    has_many_addresses: AtomicBool,
     repeats: RepeatFilter,
 }
 
@@ -71,14 +74,15 @@ impl Sampler {
     /// Begins a turn in this second.
     #[inline]
     pub(crate) fn begin_turn(&mut self, second: u32, shared: &SharedSampling) {
-        if second != self.second {
-            if second / RULE_PERIOD != self.second / RULE_PERIOD {
+        if self.second != Some(second) {
+            let before = self.second.replace(second);
+            let begins = |period: u32| before.is_none_or(|it| it / period != second / period);
+            if begins(RULE_PERIOD) {
                 self.show_rules_again();
             }
-            if second / RENEWAL != self.second / RENEWAL || self.second == 0 {
+            if begins(RENEWAL) {
                 self.begin_anew(shared);
             }
-            self.second = second;
             for progress in [&mut self.progress.sent, &mut self.progress.received] {
                 progress.shown = 0;
                 progress.needed = 0;
@@ -145,7 +149,7 @@ impl Sampler {
             return false;
         }
         // On a site with few addresses, the largest sizes of a fleet must not stop the search for the next one.
-        if !is_largest || shared.has_many_addresses() {
+        if !is_largest || shared.has_many_addresses.load(Relaxed) {
             shared.spend(direction, size);
         }
         true
@@ -160,17 +164,17 @@ impl Sampler {
         shared: &SharedSampling,
     ) -> bool {
         let repeats = &shared.repeats;
-        let Some(key) = repeats.key(message) else {
+        let (Some(key), Some(second)) = (repeats.key(message), self.second) else {
             return true;
         };
-        let this_second = self.scope.within(self.second);
+        let this_second = self.scope.within(second);
         if !is_budgeted(message.direction, message.size) {
             return repeats.insert(this_second, &mut OwnEntry::default(), key);
         }
 
         let level = shared.budgets.of(message.direction).level();
         if level == BudgetLevel::Scarce {
-            let all = RepeatScope::ALL.within(self.second / RENEWAL);
+            let all = RepeatScope::ALL.within(second / RENEWAL);
             let is_new_to_all = repeats.insert(all, &mut OwnEntry::default(), key);
             if !is_new_to_all && !is_largest {
                 return false;
@@ -250,9 +254,15 @@ impl SharedSampling {
         self.least_of_largest.load(Relaxed).max(Meter::MAX_UNNOTED)
     }
 
-    /// Whether the list of the largest messages is full, which takes many users or addresses.
-    fn has_many_addresses(&self) -> bool {
-        self.least_of_largest.load(Relaxed) > 0
+    /// Takes the smallest size in the list of the largest messages, if that list is full.
+    pub(crate) fn follow_largest(&self, least: Option<u64>) {
+        self.least_of_largest.store(least.unwrap_or(0), Relaxed);
+        self.has_many_addresses.store(least.is_some(), Relaxed);
+    }
+
+    /// Whether a message of this size belongs in that list.
+    pub(crate) fn is_among_largest(&self, size: u64) -> bool {
+        size > self.least_of_largest.load(Relaxed)
     }
 
     fn spend(&self, direction: Direction, size: u64) {

@@ -72,7 +72,7 @@ impl Traffic {
             self.add_large(message);
         }
         let smallest = lock(&self.noted).forget(Instant::now());
-        self.sampling.least_of_largest.store(smallest, Relaxed);
+        self.sampling.follow_largest(smallest);
 
         tables.clients.sort_by_key(|row| Reverse(row.peaks.sizes()));
         tables.users.sort_by_key(|user| Reverse(user.peaks.sizes()));

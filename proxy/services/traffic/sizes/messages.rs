@@ -195,8 +195,8 @@ impl NotedMessages {
     }
 
     /// Adds a message to the largest ones if it is one of them. Returns the size that further ones must
-    /// exceed.
-    pub(crate) fn add_large(&mut self, large: NotedMessage) -> u64 {
+    /// exceed, if the list is full.
+    pub(crate) fn add_large(&mut self, large: NotedMessage) -> Option<u64> {
         let largest = &mut self.largest;
         if let Some(earlier) = largest.iter_mut().find(|it| it.is_like(&large)) {
             if large.size >= earlier.size {
@@ -220,19 +220,17 @@ impl NotedMessages {
     }
 
     /// Removes refusals after an hour, and large messages after a day. Returns the size that large ones must
-    /// exceed.
-    pub(crate) fn forget(&mut self, now: Instant) -> u64 {
+    /// exceed, if the list is full.
+    pub(crate) fn forget(&mut self, now: Instant) -> Option<u64> {
         let age = |it: &NotedMessage| now.saturating_duration_since(it.at);
         self.refused.retain(|it| age(&it.message) < HOUR);
         self.largest.retain(|it| age(it) < 24 * HOUR);
         self.smallest_large()
     }
 
-    fn smallest_large(&self) -> u64 {
+    fn smallest_large(&self) -> Option<u64> {
         let smallest = self.largest.iter().map(|large| large.size).min();
-        smallest
-            .filter(|_| self.largest.len() >= MOST_MESSAGES)
-            .unwrap_or(0)
+        smallest.filter(|_| self.largest.len() >= MOST_MESSAGES)
     }
 }
 
