@@ -109,7 +109,7 @@ impl Policy {
         let clients = Arc::new(Clients::new(rules, groups));
 
         // Like `--max-message-size 0`, a mere `--rate 0` leaves sizegate observing.
-        let restricts = |quota: &Quota| quota.amount > 0 || !quota.selectors.is_empty();
+        let restricts = |quota: &Quota| quota.amount > 0 || !quota.rule.selectors().is_empty();
         let has_quotas = spec.quotas.iter().any(restricts);
         let quotas = has_quotas.then(|| Quotas::new(spec.quotas.clone(), groups));
 

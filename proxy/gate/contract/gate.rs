@@ -2,7 +2,7 @@
 //!
 //! `walk/walker.rs` implements it once for all protocols. The defaults are those of a gate that reads no frames.
 
-use std::sync::Arc;
+use policy::RuleLabel;
 use std::time::Instant;
 
 use super::{
@@ -171,7 +171,7 @@ pub trait Gate: Send {
     }
 
     /// The rule of `--deny` that matches the client, once its names are known or its login has failed. That holds in a dry run too.
-    fn denial(&self) -> Option<Arc<str>> {
+    fn denial(&self) -> Option<RuleLabel> {
         None
     }
 

@@ -25,6 +25,7 @@ mod names;
 mod open_numbers;
 pub(crate) mod token;
 
+use policy::RuleLabel;
 use std::sync::Arc;
 
 use self::deliveries::DeliveryKinds;
@@ -225,7 +226,7 @@ impl Guard {
     }
 
     /// See [`Gate::denial`](crate::contract::Gate::denial).
-    pub(crate) fn denial(&self) -> Option<Arc<str>> {
+    pub(crate) fn denial(&self) -> Option<RuleLabel> {
         // Further names may follow, unless the login has failed or the handshake can no longer be read.
         if self.limits.is_none() && self.phase() != Phase::Accepted && !self.is_refused() {
             return None;

@@ -1,5 +1,6 @@
 //! The names of a client, from TLS and from its handshake. Later names replace earlier ones.
 
+use policy::RuleLabel;
 use policy::VhostSource;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -240,7 +241,7 @@ impl Names {
     }
 
     /// The rule that denies the client. It also sees an id that the broker has assigned, because the log shows that.
-    pub(super) fn denial(&self, policy: &Policy, syntax: AddressSyntax) -> Option<Arc<str>> {
+    pub(super) fn denial(&self, policy: &Policy, syntax: AddressSyntax) -> Option<RuleLabel> {
         policy.denials()?;
         let mut names = self.all(syntax);
         names.own.client = self.client.as_deref();

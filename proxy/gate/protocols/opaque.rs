@@ -1,5 +1,6 @@
 //! The gate of a connection that is forwarded although its protocol is unknown.
 
+use policy::RuleLabel;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -65,7 +66,7 @@ impl Gate for Opaque {
         }
     }
 
-    fn denial(&self) -> Option<Arc<str>> {
+    fn denial(&self) -> Option<RuleLabel> {
         let own = Identity {
             peer: Some(self.peer),
             user: self.subject.as_deref(),

@@ -1,6 +1,6 @@
 //! Makes a gate of each [`FrameHandler`].
 
-use std::sync::Arc;
+use policy::RuleLabel;
 use std::time::Instant;
 
 use super::{
@@ -201,7 +201,7 @@ impl<P: FrameHandler> Gate for P {
         PacedHandler::reject_client(self, rule, ending)
     }
 
-    fn denial(&self) -> Option<Arc<str>> {
+    fn denial(&self) -> Option<RuleLabel> {
         self.guard().denial()
     }
 

@@ -3,42 +3,23 @@
 //!
 //! Rates and connections also concern whole clients, and are in `quota`. `denials` has the rules of `--deny`.
 
-use std::sync::Arc;
-
 use crate::matcher::clients::Reading;
 use crate::matcher::rule_set::{RuleId, RuleSet};
 use crate::rules::rule::AnyRule;
-use crate::{AddressSyntax, Identity, OnOversize, Policy, Rule, Selector};
+use crate::{AddressSyntax, Identity, OnOversize, Policy, RuleLabel};
 
 /// A value for the clients that match some selectors.
 #[derive(Clone, Debug)]
 pub struct ClientRule<V> {
-    /// From the highest rank to the lowest, and without an address.
-    pub selectors: Vec<Selector>,
-    /// The flag and its value, as the user typed them.
-    pub text: Arc<str>,
+    /// Its selectors have no address.
+    pub rule: RuleLabel,
     /// What the rule chooses.
     pub value: V,
 }
 
-impl<V> ClientRule<V> {
-    /// A rule with the selectors and the text of a size rule.
-    pub fn like(rule: &Rule, value: V) -> Self {
-        Self {
-            selectors: rule.selectors().to_vec(),
-            text: rule.text().into(),
-            value,
-        }
-    }
-}
-
 impl<V> AnyRule for ClientRule<V> {
-    fn selectors(&self) -> &[Selector] {
-        &self.selectors
-    }
-
-    fn text(&self) -> &str {
-        &self.text
+    fn label(&self) -> &RuleLabel {
+        &self.rule
     }
 }
 

@@ -1,7 +1,7 @@
 //! The rules of `--deny`. This module finds the rule for a client; the relay holds or ends its connection.
 
+use crate::RuleLabel;
 use std::collections::HashSet;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use super::client_rules::{ClientNames, ClientRule};
@@ -34,29 +34,29 @@ impl Denials {
     /// After a reload, marks the unchanged rules that had matched before it.
     pub(super) fn inherit_usage(&self, earlier: &Self) {
         let applied = earlier.usage().filter(|(_, has_applied)| *has_applied);
-        let applied: HashSet<&str> = applied.map(|(rule, _)| &*rule.text).collect();
+        let applied: HashSet<&str> = applied.map(|(rule, _)| &*rule.rule).collect();
         for (rule, has_applied) in self.rules.values().iter().zip(&self.has_applied) {
-            has_applied.fetch_or(applied.contains(&*rule.text), Relaxed);
+            has_applied.fetch_or(applied.contains(&*rule.rule), Relaxed);
         }
     }
 }
 
 impl Policy {
     /// The rule that denies a client under any reading of its names. It is not marked as applied.
-    pub fn denying_rule(&self, names: &ClientNames<'_>) -> Option<&Arc<str>> {
+    pub fn denying_rule(&self, names: &ClientNames<'_>) -> Option<&RuleLabel> {
         let denials = self.denials.as_ref()?;
         let id = self.rules_for(&denials.rules, names).next()?;
-        Some(&denials.rules.value(id).text)
+        Some(&denials.rules.value(id).rule)
     }
 
     /// Finds that rule for a connected client, and marks it as applied.
-    pub fn deny(&self, names: &ClientNames<'_>) -> Option<Arc<str>> {
+    pub fn deny(&self, names: &ClientNames<'_>) -> Option<RuleLabel> {
         let denials = self.denials.as_ref()?;
         let id = self.rules_for(&denials.rules, names).next()?;
         let has_applied = denials.has_applied.get(id.index());
         has_applied
             .expect("a mark for each rule")
             .store(true, Relaxed);
-        Some(Arc::clone(&denials.rules.value(id).text))
+        Some(denials.rules.value(id).rule.clone())
     }
 }

@@ -15,8 +15,8 @@
 //!
 //! A rule without selectors is a *default*. It comes last in precedence, and its owner is the client's IP address.
 
+use crate::RuleLabel;
 use std::collections::HashSet;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
@@ -55,14 +55,12 @@ impl QuotaKind {
 pub struct Quota {
     /// What it counts.
     pub kind: QuotaKind,
-    /// The clients to which it applies; none for a default.
-    pub selectors: Vec<Selector>,
     /// The most in one period, or at once for connections; 0 is no limit.
     pub amount: u64,
     /// The period of a rate.
     pub period: Duration,
-    /// The flag and its value, as the user typed them.
-    pub rule: Arc<str>,
+    /// Its selectors name the clients to which it applies. A default has none.
+    pub rule: RuleLabel,
 }
 
 impl Quota {
@@ -81,16 +79,12 @@ impl Quota {
             // All members of a group share the amount, and a quota has no address.
             Selector::Group(_) | Selector::Address(_) => None,
         };
-        self.selectors.iter().map(value).collect()
+        self.selectors().iter().map(value).collect()
     }
 }
 
 impl AnyRule for Quota {
-    fn selectors(&self) -> &[Selector] {
-        &self.selectors
-    }
-
-    fn text(&self) -> &str {
+    fn label(&self) -> &RuleLabel {
         &self.rule
     }
 }

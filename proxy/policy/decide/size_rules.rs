@@ -22,6 +22,51 @@ pub(crate) struct SizeRules {
     default: Limit,
     /// The rules that name a management address, sorted.
     management: Box<[RuleId]>,
+    /// For each of the rules with an address in a table, the extremes of its scope up to there. So a login need not visit each rule.
+    for_names: Box<[Extremes]>,
+    for_topics: Box<[Extremes]>,
+}
+
+/// The first rule with the smallest limit and the first one with the largest limit, among some rules.
+#[derive(Clone, Copy, Debug)]
+struct Extremes {
+    smallest: Position,
+    largest: Position,
+}
+
+impl Extremes {
+    fn of(only: Position) -> Self {
+        Self {
+            smallest: only,
+            largest: only,
+        }
+    }
+
+    fn and(mut self, later: Self, ceiling: impl Fn(Position) -> u64) -> Self {
+        if ceiling(later.smallest) < ceiling(self.smallest) {
+            self.smallest = later.smallest;
+        }
+        if ceiling(later.largest) > ceiling(self.largest) {
+            self.largest = later.largest;
+        }
+        self
+    }
+
+    /// The extremes up to each rule with an address.
+    fn running(set: &RuleSet<Limit>, syntax: AddressSyntax) -> Box<[Self]> {
+        let table = set.table(syntax);
+        let ceiling = |position| table.rule(position).map_or(0, |id| set.value(id).ceiling());
+        let mut all = Vec::with_capacity(table.addresses().len());
+        for scope in table.addresses().chunk_by(|one, other| one.0 == other.0) {
+            let mut so_far = None;
+            for own in scope.iter().map(|&(_, position)| Self::of(position)) {
+                let extremes = so_far.unwrap_or(own).and(own, ceiling);
+                so_far = Some(extremes);
+                all.push(extremes);
+            }
+        }
+        all.into()
+    }
 }
 
 /// The limits that can apply to one client in one direction.
@@ -48,6 +93,8 @@ impl SizeRules {
             usage: UsageByRule::new(set.values(), default),
             default: default.clone(),
             management: management.collect(),
+            for_names: Extremes::running(&set, AddressSyntax::Name),
+            for_topics: Extremes::running(&set, AddressSyntax::Topic),
             set,
         }
     }
@@ -62,21 +109,18 @@ impl SizeRules {
         let ceiling = |position| self.limit(table.rule(position)).ceiling();
         let mut scopes = self.set.scopes_of(client);
         let everywhere = table.first_everywhere(&scopes);
-        let earlier = |scope| table.with_address(scope, everywhere);
-        scopes.retain(|&scope| earlier(scope).next().is_some());
+        let running = match syntax {
+            AddressSyntax::Name | AddressSyntax::Node => &self.for_names,
+            AddressSyntax::Topic => &self.for_topics,
+        };
+        let earlier = |scope| running.get(table.last_with_address(scope, everywhere)?);
+        scopes.retain(|&scope| earlier(scope).is_some());
 
-        let mut floor = ceiling(everywhere);
-        let mut largest = everywhere;
-        for position in scopes.iter().flat_map(|&scope| earlier(scope)) {
-            floor = floor.min(ceiling(position));
-            if ceiling(position) > ceiling(largest) {
-                largest = position;
-            }
-        }
-
+        let of_scopes = scopes.iter().filter_map(|&scope| earlier(scope));
+        let extremes = of_scopes.fold(Extremes::of(everywhere), |all, own| all.and(*own, ceiling));
         ApplicableRules {
-            floor,
-            largest,
+            floor: ceiling(extremes.smallest),
+            largest: extremes.largest,
             everywhere,
             scopes: scopes.into(),
         }

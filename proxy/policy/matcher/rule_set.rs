@@ -93,6 +93,20 @@ impl<V> RuleSet<V> {
         table.rule(table.first_everywhere(&scopes).min(by_address))
     }
 
+    /// The rules that may match a client and an address, or any address. A rule may occur twice.
+    pub(crate) fn candidates(
+        &self,
+        client: &KnownClient<'_>,
+        address: Option<&[u8]>,
+        syntax: AddressSyntax,
+    ) -> impl Iterator<Item = &V> {
+        let (table, scopes) = (self.table(syntax), self.scopes_of(client));
+        let positions = scopes
+            .into_iter()
+            .flat_map(move |scope| table.candidates(scope, address, syntax));
+        positions.filter_map(|position| Some(self.value(table.rule(position)?)))
+    }
+
     /// The most scopes and patterns that one search looks at.
     pub(crate) fn cost(&self, syntax: AddressSyntax) -> usize {
         self.clients.cost() + self.scopes.cost() + self.table(syntax).cost()

@@ -22,7 +22,9 @@ pub(crate) struct RuleTable {
     everywhere: Box<[(ScopeId, Position)]>,
     /// The rules with an address, sorted.
     addresses: Box<[(ScopeId, Position)]>,
-    /// Their patterns.
+    /// The rules that repeat the address of an earlier one in their scope, and so never apply; sorted.
+    repeated: Box<[(ScopeId, Position)]>,
+    /// The patterns of `addresses`.
     patterns: AddressMap<ScopeId, Position>,
 }
 
@@ -55,7 +57,7 @@ impl RuleTable {
         });
 
         let mut everywhere = Vec::new();
-        let mut addresses = Vec::new();
+        let (mut addresses, mut repeated) = (Vec::new(), Vec::new());
         let mut seen = HashSet::new();
         let positions = rules.iter().zip((0..).map(Position));
         let patterns = positions.filter_map(|((rule, reading), position)| {
@@ -63,20 +65,23 @@ impl RuleTable {
                 everywhere.push((rule.scope, position));
                 return None;
             };
-            // If two rules of a scope have the same address, the second one never applies.
-            seen.insert((rule.scope, address)).then(|| {
-                addresses.push((rule.scope, position));
-                (rule.scope, address.clone(), position)
-            })
+            if !seen.insert((rule.scope, address)) {
+                repeated.push((rule.scope, position));
+                return None;
+            }
+            addresses.push((rule.scope, position));
+            Some((rule.scope, address.clone(), position))
         });
         let patterns = AddressMap::new(patterns, syntax);
 
         everywhere.sort_unstable();
         addresses.sort_unstable();
+        repeated.sort_unstable();
         Self {
             ids: rules.iter().map(|(rule, _)| rule.id).collect(),
             everywhere: everywhere.into(),
             addresses: addresses.into(),
+            repeated: repeated.into(),
             patterns,
         }
     }
@@ -125,6 +130,40 @@ impl RuleTable {
         let rules = with_key(&self.addresses, scope, |it| it.0);
         let positions = rules.iter().map(|&(_, position)| position);
         positions.take_while(move |position| *position < end)
+    }
+
+    /// All rules with an address, by their scope and then in their order.
+    pub(crate) fn addresses(&self) -> &[(ScopeId, Position)] {
+        &self.addresses
+    }
+
+    /// The index in [`Self::addresses`] of the last rule of a scope that comes before `end`.
+    pub(crate) fn last_with_address(&self, scope: ScopeId, end: Position) -> Option<usize> {
+        let after = self.addresses.partition_point(|it| *it < (scope, end));
+        let last = after.checked_sub(1)?;
+        (self.addresses.get(last)?.0 == scope).then_some(last)
+    }
+
+    /// The rules of a scope that may match an address, or any address. Few of them do not.
+    pub(super) fn candidates(
+        &self,
+        scope: ScopeId,
+        address: Option<&[u8]>,
+        syntax: AddressSyntax,
+    ) -> Vec<Position> {
+        let of_scope = |rules| {
+            with_key(rules, scope, |it: &(_, _)| it.0)
+                .iter()
+                .map(|it| it.1)
+        };
+        let mut found = Vec::from_iter(of_scope(&self.everywhere).chain(of_scope(&self.repeated)));
+        match address {
+            Some(address) => self
+                .patterns
+                .find(scope, address, syntax, |it| found.push(it)),
+            None => found.extend(of_scope(&self.addresses)),
+        }
+        found
     }
 
     /// The most patterns that a search in one scope looks at.

@@ -10,10 +10,11 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 
+use super::rule::narrow;
 use super::size::SizeError;
 use crate::{
-    AddressPattern, ByteSize, Glob, Group, GroupName, GroupNameError, PatternError, Rule, Selector,
-    VhostPattern,
+    AddressPattern, ByteSize, Glob, Group, GroupName, GroupNameError, PatternError, Rule,
+    RuleLabel, Selector, VhostPattern,
 };
 
 /// Parses the value of `--limit` or `--receive-limit`; `flag` is the name of the flag.
@@ -22,16 +23,20 @@ pub fn limit_spec(flag: &'static str, text: &str) -> Result<Rule, LimitSpecError
 }
 
 /// Parses the value of a flag that only selects clients.
-pub fn clients_spec(flag: &'static str, text: &str) -> Result<Rule, LimitSpecError> {
-    let rule = Rule::new(ByteSize::LEAST_LIMIT, format!("{flag} {text}"));
-    narrowed(rule, text).map_err(|fault| LimitSpecError::new(flag, text, fault))
+pub fn clients_spec(flag: &'static str, text: &str) -> Result<RuleLabel, LimitSpecError> {
+    let selectors = selectors(text).map_err(|fault| LimitSpecError::new(flag, text, fault))?;
+    Ok(RuleLabel::new(flag, Some(text), None, selectors))
 }
 
 /// Parses the selectors of any kind of rule. They are sorted from the highest rank to the lowest.
 pub fn selectors(text: &str) -> Result<Vec<Selector>, Fault> {
-    Ok(narrowed(Rule::new(ByteSize(0), ""), text)?
-        .selectors()
-        .to_vec())
+    let (mut selectors, mut before) = (Vec::new(), None);
+    for part in text.split(',') {
+        let repeated = |again: Selector| Fault::Repeated(again.name());
+        narrow(&mut selectors, selector(part, before)?).map_err(repeated)?;
+        before = Some(part);
+    }
+    Ok(selectors)
 }
 
 const NO_ADVERTISE_TO: &str = "--no-advertise-to";
@@ -175,23 +180,13 @@ fn after_comma(part: &str, advice: &str) -> String {
 }
 
 fn rule(flag: &str, text: &str) -> Result<Rule, Fault> {
-    let (selectors, value) = text.rsplit_once('=').ok_or(Fault::NoSize)?;
+    let (typed, value) = text.rsplit_once('=').ok_or(Fault::NoSize)?;
     let size = value.parse::<ByteSize>().map_err(Fault::Size)?;
     if size.0 != 0 && size < ByteSize::LEAST_LIMIT {
         return Err(Fault::TooSmall(size));
     }
-    let rule = narrowed(Rule::new(size, ""), selectors)?;
-    Ok(rule.labelled(flag, selectors, value))
-}
-
-fn narrowed(mut rule: Rule, selectors: &str) -> Result<Rule, Fault> {
-    let mut before = None;
-    for part in selectors.split(',') {
-        let repeated = |again: Selector| Fault::Repeated(again.name());
-        rule.narrow(selector(part, before)?).map_err(repeated)?;
-        before = Some(part);
-    }
-    Ok(rule)
+    let label = RuleLabel::new(flag, Some(typed), Some(value), selectors(typed)?);
+    Ok(Rule::new(size, label))
 }
 
 fn group(text: &str) -> Result<Group, Fault> {
@@ -293,7 +288,7 @@ mod tests {
             rule.limit(),
             &Limit::new(
                 ByteSize(1024),
-                crate::RuleLabel::of_stored(&format!("--receive-limit {text}"))
+                RuleLabel::of_stored(&format!("--receive-limit {text}"))
             )
         );
         let selectors: Vec<String> = rule.selectors().iter().map(ToString::to_string).collect();

@@ -11,55 +11,26 @@ use ipnet::{IpNet, Ipv4Net};
 use crate::pattern::{AddressPattern, Glob, Pattern, PatternError, VhostPattern};
 use crate::{ByteSize, Limit, RuleLabel};
 
-/// A limit for some of the messages.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A limit for some of the messages. Its label has the selectors, all of which must match.
+#[derive(Clone, Debug, Eq)]
 pub struct Rule {
-    /// The limit, with the flag and its value as the user typed them.
     limit: Limit,
-    /// The selectors, from the highest rank to the lowest, at most one of each rank. All of them must
-    /// match.
-    selectors: Vec<Selector>,
 }
 
 impl Rule {
-    /// A rule without selectors, which applies to every message.
-    ///
-    /// `text` is the flag and its value as the user typed them: `--limit user:alice=1Ki`.
-    pub fn new(size: ByteSize, text: impl Into<RuleLabel>) -> Self {
-        Self {
-            limit: Limit::new(size, text),
-            selectors: Vec::new(),
+    /// The rule that a label describes. Without selectors, it applies to every message.
+    pub fn new(size: ByteSize, label: impl Into<RuleLabel>) -> Self {
+        let limit = Limit::new(size, label);
+        Self { limit }
+    }
+
+    /// A rule that nobody has typed. Of two selectors of one kind, the first one counts.
+    pub fn with_selectors(size: u64, text: impl Into<RuleLabel>, all: &[Selector]) -> Self {
+        let mut selectors = Vec::new();
+        for selector in all {
+            _ = narrow(&mut selectors, selector.clone());
         }
-    }
-
-    /// A rule with the selectors of another one.
-    pub(crate) fn with_selectors(size: u64, text: impl Into<RuleLabel>, all: &[Selector]) -> Self {
-        let mut rule = Self::new(ByteSize(size), text);
-        all.iter().for_each(|it| _ = rule.narrow(it.clone()));
-        rule
-    }
-
-    /// Adds a selector. Returns the selector as an error if the rule already has one of the same rank.
-    pub fn narrow(&mut self, selector: Selector) -> Result<(), Selector> {
-        let search = |other: &Selector| selector.rank().cmp(&other.rank());
-        match self.selectors.binary_search_by(search) {
-            Ok(_) => Err(selector),
-            Err(at) => {
-                let selector = match selector {
-                    Selector::Peer(network) => Selector::Peer(canonical(network)),
-                    selector => selector,
-                };
-                self.selectors.reserve_exact(1);
-                self.selectors.insert(at, selector);
-                Ok(())
-            }
-        }
-    }
-
-    /// Names the rule by its flag, the text of its selectors, and its value.
-    pub(super) fn labelled(mut self, flag: &str, typed: &str, value: &str) -> Self {
-        self.limit.rule = RuleLabel::of_rule(flag, typed, value, &self.selectors);
-        self
+        Self::new(ByteSize(size), text.into().with_selectors(selectors))
     }
 
     /// The limit.
@@ -69,22 +40,51 @@ impl Rule {
 
     /// The selectors, from the highest rank to the lowest.
     pub fn selectors(&self) -> &[Selector] {
-        &self.selectors
+        self.limit.rule.selectors()
     }
 
     /// The address selector; without one, the rule applies to any address.
     pub fn address(&self) -> Option<&AddressPattern> {
-        address_of(&self.selectors)
+        address_of(self.selectors())
     }
+}
+
+impl PartialEq for Rule {
+    fn eq(&self, other: &Self) -> bool {
+        self.limit == other.limit && self.selectors() == other.selectors()
+    }
+}
+
+/// Adds a selector to a list that runs from the highest rank to the lowest. Returns the selector as an error if the list
+/// already has one of the same rank.
+pub(super) fn narrow(selectors: &mut Vec<Selector>, selector: Selector) -> Result<(), Selector> {
+    let search = |other: &Selector| selector.rank().cmp(&other.rank());
+    let Err(at) = selectors.binary_search_by(search) else {
+        return Err(selector);
+    };
+    let selector = match selector {
+        Selector::Peer(network) => Selector::Peer(canonical(network)),
+        selector => selector,
+    };
+    selectors.reserve_exact(1);
+    selectors.insert(at, selector);
+    Ok(())
 }
 
 /// What rules of all kinds have in common.
 pub trait AnyRule {
+    /// Its flag, its selectors and its value.
+    fn label(&self) -> &RuleLabel;
+
     /// The selectors, from the highest rank to the lowest.
-    fn selectors(&self) -> &[Selector];
+    fn selectors(&self) -> &[Selector] {
+        self.label().selectors()
+    }
 
     /// The flag and its value, as the user typed them.
-    fn text(&self) -> &str;
+    fn text(&self) -> &str {
+        self.label()
+    }
 
     /// Whether it has no selectors, and so applies only where no other rule matches.
     fn is_default(&self) -> bool {
@@ -98,11 +98,7 @@ pub trait AnyRule {
 }
 
 impl AnyRule for Rule {
-    fn selectors(&self) -> &[Selector] {
-        &self.selectors
-    }
-
-    fn text(&self) -> &str {
+    fn label(&self) -> &RuleLabel {
         &self.limit.rule
     }
 }

@@ -22,7 +22,7 @@ fn lowered(now: &[&str], then: &[&str], hidden: HiddenNames) -> Vec<u64> {
         address: None,
         pattern: None,
     };
-    let comparison = Comparison::new((&now.0, &now.1), (&then.0, &then.1));
+    let comparison = Comparison::new(Direction::ToBroker, (&now.0, &now.1), (&then.0, &then.1));
     let found = comparison.lowerings(&messages, [1, 10_000], |_| true);
     found.iter().map(|it| it.limit.size.0).collect()
 }
@@ -104,10 +104,9 @@ fn the_smaller_limit_of_two_readings_of_a_user_is_explained() {
 fn the_quotas_of_both_readings_of_a_user_apply() {
     let quotas = ["user:prod:alice", "user:alice", "user:bob"].map(|text| Quota {
         kind: QuotaKind::Messages,
-        selectors: selectors(text).unwrap(),
         amount: 1,
         period: Duration::from_secs(1),
-        rule: text.into(),
+        rule: RuleLabel::new("--rate", Some(text), None, selectors(text).unwrap()),
     });
     let mut policy = Policy::compile(&spec(1_000, &[], &[]));
     policy.quotas = Quotas::new(quotas.to_vec(), &[]);

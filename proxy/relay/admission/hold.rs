@@ -1,6 +1,6 @@
 //! The times of a login that waits, and what is reported about it. `request` decides whether it has to wait.
 
-use std::sync::Arc;
+use policy::RuleLabel;
 use std::time::Duration;
 
 use gate::{Ending, Gate, Reason};
@@ -29,7 +29,7 @@ pub(super) struct Hold {
 #[derive(Clone, Debug)]
 pub(in crate::relay) struct Obstacle {
     pub(super) cause: HoldCause,
-    pub(in crate::relay) rule: Arc<str>,
+    pub(in crate::relay) rule: RuleLabel,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -114,7 +114,7 @@ impl Hold {
 }
 
 impl Obstacle {
-    pub(super) fn denial(rule: Arc<str>) -> Self {
+    pub(super) fn denial(rule: RuleLabel) -> Self {
         let cause = HoldCause::Denied;
         Self { cause, rule }
     }
@@ -133,7 +133,7 @@ impl Obstacle {
     }
 
     pub(super) fn report(&self, restraint: Restraint, record: &ConnectionRecord, gate: &dyn Gate) {
-        let mut event = QuotaEvent::new(restraint, Arc::clone(&self.rule), Mode::Enforce);
+        let mut event = QuotaEvent::new(restraint, self.rule.clone(), Mode::Enforce);
         if let HoldCause::Debt(debt) = self.cause {
             event.debt = Some(debt);
         }

@@ -22,7 +22,6 @@
 mod hold;
 mod request;
 
-use std::sync::Arc;
 use std::task::Context;
 
 use gate::{
@@ -457,7 +456,7 @@ impl Admission {
         ending: Ending,
         parts: &mut ConnectionParts<S>,
     ) -> Consequence {
-        let rule = Arc::clone(&obstacle.rule);
+        let rule = obstacle.rule.clone();
         self.state = AdmissionState::Rejected(obstacle);
 
         // The client gets the broker's own refusal, and the connection ends as it would directly.

@@ -1,5 +1,6 @@
 //! Decides whether a login may proceed under `--connections` and `--rate`, by the tables that all connections share.
 
+use policy::RuleLabel;
 use std::hash::BuildHasher;
 use std::sync::Arc;
 
@@ -34,7 +35,7 @@ pub(super) struct Grant {
     /// Whether the broker's answer may move the client to a vhost in which it is denied, or needs another place.
     pub(super) awaits_vhost: bool,
     /// A connection limit that an accepted client exceeds, because the request was lenient.
-    pub(super) exceeded: Option<Arc<str>>,
+    pub(super) exceeded: Option<RuleLabel>,
 }
 
 impl Request<'_> {
@@ -84,10 +85,10 @@ impl Request<'_> {
             });
             let place = requested.map_err(|shortage| Obstacle {
                 cause: HoldCause::NoPlace(shortage),
-                rule: Arc::clone(&quota.rule),
+                rule: quota.rule.clone(),
             })?;
             if place.is_over_limit() && is_accepted {
-                grant.exceeded = Some(Arc::clone(&quota.rule));
+                grant.exceeded = Some(quota.rule.clone());
             }
             grant.places.push(place);
         }
@@ -116,7 +117,7 @@ impl Request<'_> {
             if let Some(debt) = debt
                 && (debt.debtor == Debtor::Client || given().contains(&(quota, owner)))
             {
-                let (cause, rule) = (HoldCause::Debt(debt), Arc::clone(&quota.rule));
+                let (cause, rule) = (HoldCause::Debt(debt), quota.rule.clone());
                 return Err(Obstacle { cause, rule });
             }
         }
@@ -153,7 +154,7 @@ impl Request<'_> {
 
         for (default, _) in shares.iter().filter(|(quota, _)| quota.is_default()) {
             if usage.origins.add(default, peer, client, usage.now()) {
-                let rule = Arc::clone(&default.rule);
+                let rule = default.rule.clone();
                 let event = QuotaEvent::new(Restraint::OneAddress, rule, self.policy.mode());
                 self.record.restrained(&event, self.gate);
             }

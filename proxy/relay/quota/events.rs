@@ -2,6 +2,7 @@
 //!
 //! A client over its rate may be delayed many times a second. Each delay is counted, but only one a minute is logged.
 
+use policy::RuleLabel;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
@@ -43,7 +44,7 @@ impl Events {
     }
 
     /// Reports that a message waits, and the debt if that is the cause.
-    pub(super) fn report_delay(&mut self, rule: Arc<str>, debt: Option<OpenDebt>) {
+    pub(super) fn report_delay(&mut self, rule: RuleLabel, debt: Option<OpenDebt>) {
         let mut event = QuotaEvent::new(Restraint::Delayed, rule, self.mode);
         event.is_logged = self.delays.restart_if_over();
         event.debt = debt;
@@ -54,14 +55,14 @@ impl Events {
     }
 
     /// Reports that the read-ahead is full.
-    pub(super) fn report_overflow(&mut self, rule: Arc<str>) {
+    pub(super) fn report_overflow(&mut self, rule: RuleLabel) {
         let mut event = QuotaEvent::new(Restraint::Overflow(None), rule, self.mode);
         event.is_logged = self.overflows.restart_if_over();
         self.waiting.push(event);
     }
 
     /// Reports an event that is logged each time.
-    pub(super) fn report(&mut self, restraint: Restraint, rule: Arc<str>) {
+    pub(super) fn report(&mut self, restraint: Restraint, rule: RuleLabel) {
         let event = QuotaEvent::new(restraint, rule, self.mode);
         self.waiting.push(event);
     }

@@ -2,7 +2,7 @@
 //!
 //! Close to its rate, the gate is shown one frame at a time, so that the direction can stop before any message.
 
-use std::sync::Arc;
+use policy::RuleLabel;
 use std::task::Context;
 
 use gate::{Ending, FrameKind, FrameRole, Gate, Meter, Outline, Reason, RelayEvent, Side, Step};
@@ -33,11 +33,11 @@ pub(in crate::relay) struct Pacer {
     /// The bytes of the current step that belong to no message, and are not charged.
     free: u64,
     /// The rule by which the client is behind, or was when it left.
-    lag: Option<Arc<str>>,
+    lag: Option<RuleLabel>,
     /// Whether the read-ahead has been full since then.
     has_overflowed: bool,
     /// The rule that still delayed messages when the broker closed the connection, and so discards them.
-    lag_at_close: Option<Arc<str>>,
+    lag_at_close: Option<RuleLabel>,
     /// The client's bytes at the last call of [`Pacer::has_received`].
     received: u64,
     /// In a dry run: the most bytes of the client that may wait without a warning. At first that is what sizegate would
@@ -136,19 +136,19 @@ impl Pacer {
     }
 
     /// The rule for which the next message has to wait, if any.
-    fn poll_delay(&mut self, cx: &mut Context<'_>, now: Nanos) -> Option<Arc<str>> {
+    fn poll_delay(&mut self, cx: &mut Context<'_>, now: Nanos) -> Option<RuleLabel> {
         let is_dry_run = self.rates.is_dry_run();
         let rule = match is_dry_run {
             _ if self.rates.has_overdraft() => None,
             true => self.rates.exhausted(now),
             false => self.rates.poll_blocking(cx, now),
         };
-        let rule = Arc::clone(rule?);
+        let rule = rule?.clone();
 
         // The forwarder asks again and again while one message waits.
         if !std::mem::replace(&mut self.is_delay_reported, true) {
             let debt = self.rates.delaying_debt(now).filter(|_| !is_dry_run);
-            self.events.report_delay(Arc::clone(&rule), debt);
+            self.events.report_delay(rule.clone(), debt);
         }
         if !is_dry_run {
             return Some(rule);
@@ -225,7 +225,7 @@ impl Pacer {
         if let (true, Some(rule)) = (findings.is_full, &self.lag) {
             gate.handle_event(RelayEvent::ReadAheadFull);
             if !std::mem::replace(&mut self.has_overflowed, true) {
-                self.events.report_overflow(Arc::clone(rule));
+                self.events.report_overflow(rule.clone());
             }
         }
 

@@ -4,6 +4,7 @@
 //! A connection takes its client's debt over at its login, and from then on sees only what it adds itself. So no
 //! departure delays a client that is already connected.
 
+use policy::RuleLabel;
 use std::sync::Arc;
 
 use policy::{Quota, QuotaKind};
@@ -14,7 +15,7 @@ use crate::services::quotas::{Bucket, Debt, DebtKeys, Nanos, QuotaUsage};
 #[derive(Debug)]
 pub(in crate::relay) struct Rate {
     pub(super) kind: QuotaKind,
-    pub(super) rule: Arc<str>,
+    pub(super) rule: RuleLabel,
     pub(super) bucket: Arc<Bucket>,
     usage: Arc<QuotaUsage>,
     keys: DebtKeys,
@@ -58,7 +59,7 @@ impl Rate {
     ) -> Self {
         Self {
             kind: quota.kind,
-            rule: Arc::clone(&quota.rule),
+            rule: quota.rule.clone(),
             bucket,
             usage: Arc::clone(usage),
             keys,

@@ -6,7 +6,7 @@
 //! - In an *overdraft*, waiting would lose messages, for example because the client has left. They pass at once, and
 //!   their client pays later. With 10 messages a second, a backlog of 30 is 3 seconds of *debt*.
 
-use std::sync::Arc;
+use policy::RuleLabel;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -188,7 +188,7 @@ impl Rates {
 
     /// The rule for which the next message has to wait, if any. The task is woken when it is first in the
     /// queue, and has to wake itself at [`Rates::deadline`].
-    pub(super) fn poll_blocking(&mut self, cx: &mut Context<'_>, now: Nanos) -> Option<&Arc<str>> {
+    pub(super) fn poll_blocking(&mut self, cx: &mut Context<'_>, now: Nanos) -> Option<&RuleLabel> {
         if let Some(rate) = self.rates.iter().find(|rate| rate.debt_ready_at() > now) {
             self.position = QueuePosition::Indebted(rate.debt_ready_at());
             return Some(&rate.rule);
@@ -295,7 +295,7 @@ impl Rates {
     }
 
     /// The rule that would delay the next message, in a dry run.
-    pub(super) fn exhausted(&self, now: Nanos) -> Option<&Arc<str>> {
+    pub(super) fn exhausted(&self, now: Nanos) -> Option<&RuleLabel> {
         let rate = self.rates.iter().find(|rate| rate.bucket.credit(now) == 0);
         rate.map(|rate| &rate.rule)
     }
@@ -306,7 +306,7 @@ impl Rates {
         &self,
         now: Nanos,
         most: u64,
-    ) -> Option<(Arc<str>, Option<String>, u64)> {
+    ) -> Option<(RuleLabel, Option<String>, u64)> {
         let Amount { messages, bytes } = self.charged;
         self.rates.iter().find_map(|rate| {
             let (size, unit) = match rate.kind {
@@ -317,7 +317,7 @@ impl Rates {
             let bytes = Some(backlog.saturating_mul(size)).filter(|bytes| *bytes > most)?;
             let burst = rate.bucket.burst_for(backlog.saturating_mul(2));
             Some((
-                Arc::clone(&rate.rule),
+                rate.rule.clone(),
                 burst.map(|(amount, seconds)| format!("{amount}{unit}/{seconds}s")),
                 bytes.saturating_mul(2),
             ))
@@ -341,13 +341,12 @@ mod tests {
     async fn only_a_message_that_has_passed_alone_is_waived() {
         let quota = Quota {
             kind: QuotaKind::Bytes,
-            selectors: Vec::new(),
             amount: 1_000,
             period: Duration::from_secs(1),
             rule: "--rate".into(),
         };
         for (messages, credit) in [(1, 1_000), (2, 400)] {
-            let usage = Arc::new(QuotaUsage::default());
+            let usage = std::sync::Arc::new(QuotaUsage::default());
             let bucket = usage.buckets.get(&quota, [0; 2], 0);
             let keys = DebtKeys {
                 client: 0,

@@ -224,7 +224,6 @@ mod tests {
         ] {
             let bucket = Bucket::new(&Quota {
                 kind: policy::QuotaKind::Bytes,
-                selectors: Vec::new(),
                 amount,
                 period: Duration::from_secs(seconds),
                 rule: "".into(),
@@ -251,7 +250,6 @@ mod tests {
     fn a_waived_message_stops_delaying_a_debtor() {
         let bucket = Bucket::new(&Quota {
             kind: policy::QuotaKind::Bytes,
-            selectors: Vec::new(),
             amount: 1_000,
             period: Duration::from_secs(1),
             rule: "".into(),
@@ -269,7 +267,6 @@ mod tests {
     fn a_full_table_shares_one_bucket_until_debts_are_paid() {
         let quota = Quota {
             kind: policy::QuotaKind::Messages,
-            selectors: Vec::new(),
             amount: 2,
             period: Duration::from_secs(1),
             rule: "".into(),

@@ -95,9 +95,9 @@ impl QuotaUsage {
                 _ => policy.further_shares(who),
             };
             for Share { quota, owner } in found {
-                let owner = (&quota.selectors, owner, pool);
+                let owner = (quota.rule.selectors(), owner, pool);
                 let share = (quota, self.hasher.hash_one(owner));
-                let applies = pool.is_none() || quota.selectors.iter().any(by_user);
+                let applies = pool.is_none() || quota.rule.selectors().iter().any(by_user);
                 if applies && quota.amount > 0 && !shares.contains(&share) {
                     shares.push(share);
                 }

@@ -83,7 +83,6 @@ mod tests {
     fn warnings(kind: QuotaKind, clients: &[(u8, u64)], gap: Nanos) -> Vec<u64> {
         let default = Quota {
             kind,
-            selectors: Vec::new(),
             amount: 2,
             period: std::time::Duration::from_secs(1),
             rule: "".into(),

@@ -60,7 +60,7 @@ fn may_meet(vhost: &str, group: &str) -> bool {
 pub(super) fn follow_quotas(throttled: &IntCounterVec, policy: &Policy) {
     let quotas = || policy.quotas().into_iter().flat_map(|it| it.usage());
     let denials = policy.denials().into_iter().flat_map(|it| it.usage());
-    let denied = Vec::from_iter(denials.map(|(rule, _)| without_signatures(&rule.text)));
+    let denied = Vec::from_iter(denials.map(|(rule, _)| without_signatures(&rule.rule)));
 
     let mut rules = Vec::from_iter(quotas().map(|(quota, _)| without_signatures(&quota.rule)));
     rules.extend_from_slice(&denied);

@@ -1,7 +1,8 @@
 //! The log lines and counters for delayed, held and denied clients.
 
+use policy::RuleLabel;
+use std::sync::Weak;
 use std::sync::atomic::AtomicUsize;
-use std::sync::{Arc, Weak};
 
 use policy::{Identity, Mode, QuotaKind};
 
@@ -15,7 +16,7 @@ use crate::services::traffic::{ProblemKind, ProblemReport, Traffic};
 #[derive(Debug)]
 pub(crate) struct QuotaEvent {
     pub(crate) restraint: Restraint,
-    pub(crate) rule: Arc<str>,
+    pub(crate) rule: RuleLabel,
     pub(crate) mode: Mode,
     /// Whether it gets a log line as well as a count.
     pub(crate) is_logged: bool,
@@ -107,7 +108,7 @@ impl Restraint {
 
 impl QuotaEvent {
     /// An event that gets a log line.
-    pub(crate) fn new(restraint: Restraint, rule: Arc<str>, mode: Mode) -> Self {
+    pub(crate) fn new(restraint: Restraint, rule: RuleLabel, mode: Mode) -> Self {
         Self {
             restraint,
             rule,
@@ -150,7 +151,7 @@ impl QuotaEvent {
         let hint = self.debt.map(|debt| debt_hint(debt.debtor));
 
         let kind = ProblemKind::Quota(message);
-        let mut problem = ProblemReport::of_rule(&kind, fields, rule);
+        let mut problem = ProblemReport::of_rule(&kind, fields, &self.rule);
         problem.hint = hint.map(str::to_owned);
         if let Some(burst) = burst {
             problem.hint = Some(format!("{burst} would hold the backlog"));
@@ -177,7 +178,7 @@ impl QuotaEvent {
     fn report_denial(&self, traffic: &Traffic, fields: &ConnectionFields<'_>) {
         let kind = ProblemKind::Denied;
         let rule = &*self.rule;
-        if let Some(connections) = traffic.problems().add_denied(&kind, fields, rule) {
+        if let Some(connections) = traffic.problems().add_denied(&kind, fields, &self.rule) {
             connection_line!(warn, fields, rule, connections, "{kind}");
         }
     }
@@ -195,7 +196,7 @@ impl QuotaEvent {
         let problem = ProblemReport {
             text: bounded(&format!("{rule}: {hint}")).into_owned(),
             hint: Some(hint.to_owned()),
-            ..ProblemReport::of_rule(&kind, &nameless, rule)
+            ..ProblemReport::of_rule(&kind, &nameless, &self.rule)
         };
         let problems = traffic.problems();
         problems.add_restraint(kind.clone(), &problem, None);

@@ -1,5 +1,6 @@
 //! Reads the rules that choose the action for certain clients, and those that only select clients.
 
+use policy::RuleLabel;
 use policy::{ByteSize, ClientRule, Group, OnOversize, Selector, clients_spec, network};
 
 use super::problem::parse_each;
@@ -14,14 +15,12 @@ pub(super) fn read(
     problems: &mut Vec<Problem>,
 ) -> Vec<ClientRule<OnOversize>> {
     let rule = |text: &str| {
-        let (selectors, word) = text.rsplit_once('=').ok_or("`=MODE` is missing")?;
+        let (typed, word) = text.rsplit_once('=').ok_or("`=MODE` is missing")?;
         let value = cli::on_oversize(word.trim())
             .map_err(|_| format!("`{word}` is not a mode; use reject, detach or close"))?;
-        Ok(ClientRule {
-            selectors: for_clients(selectors, groups)?,
-            text: format!("{ON_OVERSIZE_FOR} {text}").into(),
-            value,
-        })
+        let selectors = for_clients(typed, groups)?;
+        let rule = RuleLabel::new(ON_OVERSIZE_FOR, Some(typed), Some(word), selectors);
+        Ok(ClientRule { rule, value })
     };
     let expected = |fault: String| format!("a rule such as user:celery=detach; {fault}");
     let texts = &line.flags.on_oversize_for;
@@ -49,13 +48,13 @@ pub(super) fn read_clients(
             let hint = format!(
                 "`={value}` is read as part of the name; remove it, because {flag} has no size, rate or duration"
             );
-            warnings.push(Warning::rule(&rule.limit().rule, hint).certain());
+            warnings.push(Warning::rule(&rule, hint).certain());
         } else if let Some(comment) = attached_comment(text) {
             let hint =
                 format!("`#{comment}` is read as part of the name; write a space before a comment");
-            warnings.push(Warning::rule(&rule.limit().rule, hint));
+            warnings.push(Warning::rule(&rule, hint));
         }
-        Ok(ClientRule::like(&rule, ()))
+        Ok(ClientRule { rule, value: () })
     })
 }
 

@@ -1,5 +1,6 @@
 //! Reads the rules for rates and connections. A value without selectors is a default.
 
+use policy::RuleLabel;
 use std::time::Duration;
 
 use policy::{ByteSize, Group, Quota, QuotaKind, Selector};
@@ -31,32 +32,31 @@ pub(super) fn read(
         ),
     ] {
         let mut rule = |text: &str| {
-            let (selectors, value) = match text.rsplit_once('=') {
-                Some((selectors, value)) => (Some(selectors), value),
+            let (typed, value) = match text.rsplit_once('=') {
+                Some((typed, value)) => (Some(typed), value),
                 // Each selector has a colon, and no amount has one.
                 None if text.contains(':') => return Err("the `=` is missing".to_owned()),
                 None => (None, text),
             };
             let amount = amount(value.trim())?;
-            let selectors = selectors.map_or(Ok(Vec::new()), |text| for_clients(text, groups))?;
+            let selectors = typed.map_or(Ok(Vec::new()), |text| for_clients(text, groups))?;
 
-            let rule = format!("{flag} {text}");
+            let rule = RuleLabel::new(flag, typed, Some(value), selectors);
             warnings.extend(
                 amount
                     .hint
                     .map(|hint| Warning::effect(&rule, &hint).certain()),
             );
             let is_zero = amount.most == 0 && value.trim() != "none";
-            if is_zero && flag == "--connections" && !selectors.is_empty() {
-                warnings.push(Warning::effect(&rule, &zero_connections(text)).certain());
+            if let Some(typed) = typed.filter(|_| is_zero && flag == "--connections") {
+                warnings.push(Warning::effect(&rule, &zero_connections(typed)).certain());
             }
 
             let quota = |&kind| Quota {
                 kind,
-                selectors: selectors.clone(),
                 amount: amount.most,
                 period: amount.period,
-                rule: rule.as_str().into(),
+                rule: rule.clone(),
             };
             Ok(amount.kinds.iter().map(quota).collect::<Vec<_>>())
         };
@@ -170,8 +170,7 @@ fn connections(value: &str) -> Result<QuotaValue, String> {
 }
 
 /// In RabbitMQ, a limit of 0 connections shuts a user out.
-fn zero_connections(text: &str) -> String {
-    let selectors = text.rsplit_once('=').map_or(text, |(before, _)| before);
+fn zero_connections(selectors: &str) -> String {
     format!(
         "0 means no limit; to keep these clients out, write --deny {}, and to lift their limit, \
          write =none",

@@ -1,5 +1,6 @@
 //! Reads the counters and the tables of a running sizegate, and answers the questions of `top` and of the page.
 
+use policy::RuleLabel;
 use std::sync::Arc;
 
 use policy::{ClientRule, Direction, Mode, Policy, Quota, QuotaKind, RuleUsage, Volume};
@@ -159,7 +160,7 @@ impl Facts {
         let volume = |Volume { messages, bytes }| Load { messages, bytes };
         let dated = self.services.dated_sizes();
         let size_rule = |usage: RuleUsage<'_>| RuleReport {
-            rule: usage.limit.rule.to_string(),
+            rule: usage.limit.rule.clone(),
             kind: "size".to_owned(),
             direction: usage.direction.as_str().to_owned(),
             limit: usage.limit.size.0,
@@ -176,12 +177,12 @@ impl Facts {
         };
 
         let events = self.services.metrics.throttled_by_rule();
-        let client_rule = |text: &str, has_applied| RuleReport {
-            rule: text.to_owned(),
+        let client_rule = |rule: &RuleLabel, has_applied| RuleReport {
+            rule: rule.clone(),
             direction: Direction::ToBroker.as_str().to_owned(),
             has_applied,
             throttled: events
-                .get(&without_signatures(text))
+                .get(&without_signatures(rule))
                 .cloned()
                 .unwrap_or_default(),
             ..RuleReport::default()
@@ -195,7 +196,7 @@ impl Facts {
         let denial_rule = |(rule, has_applied): (&ClientRule<()>, bool)| RuleReport {
             kind: "deny".to_owned(),
             amount: Some("denied".to_owned()),
-            ..client_rule(&rule.text, has_applied)
+            ..client_rule(&rule.rule, has_applied)
         };
 
         let quotas = || policy.quotas().into_iter().flat_map(|it| it.usage());

@@ -70,7 +70,7 @@ pub(super) fn uncertain_rules<'c>(
 ) -> BTreeSet<&'c str> {
     let all = change.then.judge.policy().denials().into_iter();
     let rules = all.flat_map(|it| it.usage());
-    let networks = rules.flat_map(|(rule, _)| &rule.selectors);
+    let networks = rules.flat_map(|(rule, _)| rule.rule.selectors());
     let peers = BTreeSet::from_iter(networks.filter_map(|selector| match selector {
         Selector::Peer(network) => Some(network.network()),
         _ => None,
@@ -114,7 +114,7 @@ fn was_active(row: &ClientRow, time: Duration) -> bool {
 pub(super) fn new_rules(change: &PlannedChange) -> BTreeSet<&str> {
     let [now, then] = [&change.now, &change.then].map(|limits| {
         let all = limits.judge.policy().denials().into_iter();
-        BTreeSet::from_iter(all.flat_map(|it| it.usage()).map(|(rule, _)| &*rule.text))
+        BTreeSet::from_iter(all.flat_map(|it| it.usage()).map(|(rule, _)| &*rule.rule))
     });
     &then - &now
 }

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use policy::RuleName;
 use serde::Serialize;
 
 use super::change::{CompiledLimits, PlannedChange};
@@ -79,8 +78,7 @@ fn values(limits: &CompiledLimits) -> BTreeMap<String, BTreeSet<String>> {
     let mut values = BTreeMap::<_, BTreeSet<_>>::new();
     let mut size_flags = BTreeSet::new();
     for rule in limits.rules.sent.iter().chain(&limits.rules.received) {
-        let (RuleName::Default(flag) | RuleName::Rule { flag, .. } | RuleName::Other(flag)) =
-            rule.limit().rule.name();
+        let flag = rule.limit().rule.flag();
         size_flags.insert(flag);
         let name = format!("{flag} {}", selectors_text(rule.selectors()))
             .trim_end()

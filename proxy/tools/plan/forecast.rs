@@ -97,7 +97,7 @@ pub(super) struct ForecastRow<'a> {
     /// The limit that is enforced today; 0 is none, as in a dry run.
     pub(super) now: u64,
     pub(super) then: u64,
-    pub(super) rule: String,
+    pub(super) rule: RuleLabel,
     pub(super) direction: &'static str,
     pub(super) vhost: Option<&'a str>,
     pub(super) user: Option<&'a str>,
@@ -376,7 +376,7 @@ impl<'a> ForecastRow<'a> {
             age_seconds: last_seen.elapsed().as_secs(),
             now: now.map_or(0, |it| it.size.0),
             then: then.size.0,
-            rule: then.rule.to_string(),
+            rule: then.rule.clone(),
             direction: note.direction.as_str(),
             vhost: note.client.vhost.as_deref(),
             user: note.client.user.as_deref(),
@@ -388,7 +388,7 @@ impl<'a> ForecastRow<'a> {
 
     /// The user. The client id or the IP address is added if there is no user, or if the rule names it.
     pub(super) fn names(&self) -> String {
-        let selectors = RuleLabel::of_stored(&self.rule).name().selectors();
+        let selectors = self.rule.selectors();
         let client = self.client.filter(|_| {
             self.user.is_none() || selectors.iter().any(|it| matches!(it, Selector::Client(_)))
         });
@@ -405,8 +405,7 @@ fn new_rules<'g>(group: &'g NodeGroup<'_>, direction: Direction) -> Vec<&'g Rule
     let in_force = HashSet::<&str>::from_iter(now.iter().map(|it| &*it.limit().rule));
     let reported = group.observed.iter().flat_map(|process| &process.rules);
     let applied = reported.filter(|rule| rule.has_applied);
-    let applied = Vec::from_iter(applied.map(|rule| RuleLabel::of_stored(&rule.rule)));
-    let applied = HashSet::<RuleName<'_>>::from_iter(applied.iter().map(RuleLabel::name));
+    let applied = HashSet::<RuleName<'_>>::from_iter(applied.map(|it| it.rule.name()));
 
     let is_new = |rule: &RuleLabel| !in_force.contains(&**rule) && !applied.contains(&rule.name());
     Vec::from_iter(then.iter().filter(|it| is_new(&it.limit().rule)))

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use policy::{
     AddressPattern, AddressSyntax, Comparison, Direction, HiddenNames, Identity, Limit, Lowering,
-    PartlyKnown, Rule, RuleLabel, RuleName, RuleReach, Selector, VerdictKind, selectors,
+    PartlyKnown, Rule, RuleLabel, RuleReach, Selector, VerdictKind, selectors,
 };
 
 use super::change::{CompiledLimits, PlannedChange};
@@ -45,7 +45,7 @@ pub(super) fn compare<'a>(
     direction: Direction,
 ) -> Comparison<'a> {
     let [now, then] = [now, then].map(|it| (&**it.judge.policy(), &it.rules.of(direction)[..]));
-    Comparison::new(now, then)
+    Comparison::new(direction, now, then)
 }
 
 impl<'a> HiddenMessages<'a> {
@@ -125,6 +125,9 @@ impl<'a> HiddenMessages<'a> {
         });
 
         for class in classes {
+            if doubts.len() >= MAX_DOUBTS {
+                return;
+            }
             let lowerings = |messages: &PartlyKnown<'_>, largest, doubts: &Doubts| {
                 let is_new = |limit: &Limit| {
                     doubts.len() < MAX_DOUBTS && is_open(limit) && !doubts.contains_key(&limit.rule)
@@ -378,13 +381,9 @@ fn pattern_of(class: &SizeClass) -> Option<AddressPattern> {
 
 /// Why it is unknown whether a lower limit refuses one of these messages.
 fn reason(lowering: &Lowering<'_>, class: &SizeClass, messages: &PartlyKnown<'_>) -> String {
-    let cause = lowering.cause.rule.name();
+    let cause = &lowering.cause.rule;
     let hidden = messages.hidden;
-    let (RuleName::Default(name)
-    | RuleName::Other(name)
-    | RuleName::Rule {
-        selectors: name, ..
-    }) = cause;
+    let name = cause.typed().unwrap_or(cause);
 
     let why = cause
         .selectors()

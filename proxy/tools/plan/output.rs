@@ -182,7 +182,7 @@ fn rows(forecast: &Forecast<'_>, title: &str, rows: &[ForecastRow<'_>]) -> Vec<S
         if forecast.has_vhosts {
             cells.push(row.vhost.unwrap_or_default().to_owned());
         }
-        cells.extend([names, row.address.to_owned(), row.rule.clone()]);
+        cells.extend([names, row.address.to_owned(), row.rule.to_string()]);
         cells.push(age(row.age_seconds));
         cells
     });

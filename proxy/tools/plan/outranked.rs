@@ -2,7 +2,7 @@
 //!
 //! A new `vhost:shop=20MB` does not help the user `billing` of that vhost, if it has `user:billing=4Mi`.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use policy::{Comparison, Direction, PartlyKnown, Rule, RuleReach, split_user};
 
@@ -25,8 +25,10 @@ pub(super) fn find<'a>(
     let is_changed = |rule: &&Rule| {
         !rule.selectors().is_empty() && in_force.get(rule.selectors()) != Some(&rule.limit().size.0)
     };
-    let changed = then.rules.of(direction).iter().filter(is_changed);
-    let changed = Vec::from_iter(changed.take(MAX_CHANGED));
+    let mut changed = HashMap::<_, Vec<_>>::new();
+    for rule in then.rules.of(direction).iter().filter(is_changed) {
+        changed.entry(rule.selectors()).or_default().push(rule);
+    }
 
     let mut seen = HashSet::new();
     for note in notes.filter(|it| it.direction == direction) {
@@ -37,19 +39,17 @@ pub(super) fn find<'a>(
             continue;
         }
 
-        let losers = changed
-            .iter()
-            .copied()
-            .filter(|rule| *rule.limit() != winner);
-
         // RabbitMQ reads the MQTT user `shop:billing` as `billing` in `shop`.
         let own = note.identity();
         for who in [own].into_iter().chain(split_user(&own, note.syntax)) {
             let mut message = PartlyKnown { who, ..noted(note) };
             message.hidden.aliases = false;
 
+            let covering = comparison.covering(&message);
+            let matching = covering.iter().filter_map(|it| changed.get(it)).flatten();
+            let losers = matching.copied().filter(|rule| *rule.limit() != winner);
             let reaches = comparison.reach(losers.clone(), &message);
-            for (rule, reach) in losers.clone().zip(reaches) {
+            for (rule, reach) in losers.zip(reaches) {
                 if let RuleReach::Outranked(by) = reach {
                     let winners = found.entry(rule.limit().rule.to_string()).or_default();
                     let client = note.client_name().unwrap_or_else(|| note.peer.to_string());
@@ -62,6 +62,3 @@ pub(super) fn find<'a>(
         }
     }
 }
-
-/// Each is compared with each note, and a generated file may change 100,000.
-const MAX_CHANGED: usize = 1_000;

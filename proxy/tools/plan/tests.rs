@@ -38,7 +38,12 @@ fn over_limit(node: &Node) -> BTreeMap<(String, String), (String, u64)> {
         .into_iter()
         .map(|entry| entry.message);
     refused
-        .map(|it| ((it.client.user.unwrap(), it.address), (it.rule, it.size)))
+        .map(|it| {
+            (
+                (it.client.user.unwrap(), it.address),
+                (it.rule.to_string(), it.size),
+            )
+        })
         .collect()
 }
 
@@ -47,7 +52,7 @@ fn figures(node: &Node) -> BTreeMap<String, u64> {
     let rules = node.0.report(Suggestion::Omitted).rules.into_iter();
     rules
         .filter(|it| it.has_applied)
-        .map(|it| (it.rule, it.largest))
+        .map(|it| (it.rule.to_string(), it.largest))
         .collect()
 }
 

@@ -220,7 +220,7 @@ fn of_classes(
             .map(|class| class.last_seen.elapsed().as_secs())
             .min(),
         limit: limit.size.0,
-        rule: limit.rule.to_string(),
+        rule: limit.rule,
         over_limit: classes.iter().map(|class| class.over_limit).sum(),
         ..AddressReport::default()
     })

@@ -155,7 +155,7 @@ impl Reporter<'_> {
         {
             let limit = self.limit(note);
             report.limit = limit.size.0;
-            report.rule = limit.rule.to_string();
+            report.rule = limit.rule;
         }
         report
     }
@@ -273,7 +273,7 @@ impl Reporter<'_> {
 
         let report = DirectionReport {
             limit: default.size.0,
-            rule: default.rule.to_string(),
+            rule: default.rule.clone(),
             latest: all.map(count),
             other_limits: other_limits.into(),
         };
@@ -337,7 +337,7 @@ fn message(message: &NotedMessage) -> MessageReport {
         address: message.address.clone(),
         size: message.size,
         limit: message.limit,
-        rule: message.rule.to_string(),
+        rule: message.rule.clone(),
         messages: message.messages,
         is_repeated: message.same_size >= REPEATED,
         age_seconds: message.at.elapsed().as_secs(),

@@ -2,6 +2,7 @@
 //!
 //! `sizegate top` reads the report only from its own version, so a field has a default only if an empty value is left out.
 
+use policy::RuleLabel;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::IpAddr;
@@ -153,7 +154,7 @@ pub(crate) struct MessageReport {
     /// Its limit; 0 is no limit.
     pub(crate) limit: u64,
     /// The flag that set the limit.
-    pub(crate) rule: String,
+    pub(crate) rule: RuleLabel,
     /// The number of messages.
     pub(crate) messages: u64,
     /// Whether the last ten or more had the same size: the client may be sending one message again and again.
@@ -177,7 +178,7 @@ pub(crate) struct ClientDirection {
     /// Its limit for messages without an address; 0 is no limit.
     pub(crate) limit: u64,
     /// The flag that set the limit.
-    pub(crate) rule: String,
+    pub(crate) rule: RuleLabel,
     /// Its messages.
     #[serde(flatten)]
     pub(crate) latest: Latest<Count>,
@@ -218,7 +219,7 @@ pub(crate) struct DirectionReport {
     /// The limit for most clients; 0 is no limit.
     pub(crate) limit: u64,
     /// The flag that sets it.
-    pub(crate) rule: String,
+    pub(crate) rule: RuleLabel,
     /// The messages.
     #[serde(flatten)]
     pub(crate) latest: Latest<Count>,
@@ -334,13 +335,13 @@ pub(crate) struct GroupReport {
     pub(crate) selector: Option<RowSelector>,
     /// The rule of `--deny` that matches a client now.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) denied_by: Option<String>,
+    pub(crate) denied_by: Option<RuleLabel>,
     /// The nodes that have seen a client, if the facts are from snapshots.
     #[serde(skip)]
     pub(crate) nodes: BTreeSet<String>,
     /// The rates and connection limits of a client, as its problems name them.
     #[serde(skip)]
-    pub(crate) quotas: Vec<String>,
+    pub(crate) quotas: Vec<RuleLabel>,
     /// As in the log. Several are joined with commas.
     pub(crate) protocol: String,
     /// The open ones; none in a snapshot.
@@ -440,7 +441,7 @@ pub(crate) struct AddressReport {
     pub(crate) largest_age_seconds: Option<u64>,
     /// The limit of that message; 0 is no limit.
     pub(crate) limit: u64,
-    pub(crate) rule: String,
+    pub(crate) rule: RuleLabel,
     /// That message as a share of its limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) limit_percent: Option<u64>,
@@ -468,7 +469,7 @@ pub(crate) struct AddressReport {
 /// What a rule or a default limit has done.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct RuleReport {
-    pub(crate) rule: String,
+    pub(crate) rule: RuleLabel,
     /// `size`, or the name of a quota.
     pub(crate) kind: String,
     pub(crate) direction: String,

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use policy::{Direction, RuleLabel};
+use policy::Direction;
 use serde::{Deserialize, Serialize};
 
 use super::attention::attention;
@@ -173,7 +173,7 @@ fn applied(rule: &RuleReport) -> &'static str {
     match rule.has_applied {
         true => "yes",
         // The addresses of small messages are only sampled.
-        false if RuleLabel::of_stored(&rule.rule).has_address() => "not seen",
+        false if rule.rule.has_address() => "not seen",
         false => "never",
     }
 }
@@ -186,7 +186,7 @@ fn may_miss_largest(rule: &RuleReport) -> bool {
     };
     (1..unsampled).contains(&rule.largest)
         && !is_near(rule.largest, rule.limit)
-        && RuleLabel::of_stored(&rule.rule).has_address()
+        && rule.rule.has_address()
 }
 
 fn refused_earlier(way: &GroupDirection) -> Latest<bool> {

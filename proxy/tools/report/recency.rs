@@ -2,6 +2,7 @@
 //!
 //! Each stays listed for an hour. In an incident, those that were solved must not hide the one that was not.
 
+use policy::RuleLabel;
 use std::collections::{HashMap, HashSet};
 
 use super::{OversizedReport, Report};
@@ -56,7 +57,7 @@ struct Episode {
 
 /// The episode of each problem.
 fn episodes(problems: &[ProblemReport]) -> Vec<Episode> {
-    fn key(problem: &ProblemReport) -> Option<(&String, &Option<String>, &Option<String>)> {
+    fn key(problem: &ProblemReport) -> Option<(&RuleLabel, &Option<String>, &Option<String>)> {
         Some((problem.rule.as_ref()?, &problem.client, &problem.vhost))
     }
     let alone = |problem: &ProblemReport| Episode {
@@ -77,8 +78,7 @@ fn episodes(problems: &[ProblemReport]) -> Vec<Episode> {
 
 /// Marks the problems and the refusals that have ended, or whose rule is no longer in force.
 pub(super) fn mark_outdated(report: &mut Report) {
-    let texts = Vec::from_iter(report.rules.iter().map(|it| comparable(&it.rule)));
-    let in_force = CurrentRules::new(report, &texts);
+    let in_force = CurrentRules::new(report);
     let if_ended = |recency| (recency == Recency::Ended).then_some(Outdated::Ended);
 
     let problems = report.problems.iter().zip(episodes(&report.problems));
@@ -110,70 +110,44 @@ pub(super) fn mark_outdated(report: &mut Report) {
 }
 
 struct CurrentRules<'a> {
-    texts: HashSet<&'a str>,
-    /// The flags and selectors, without their limits.
-    names: HashSet<&'a str>,
+    /// The limits of the rules with each flag and each list of selectors.
+    values: HashMap<(&'a str, Vec<String>), HashSet<Option<&'a str>>>,
     /// False if the report lists only some rules, or those of only some nodes.
     is_known: bool,
 }
 
 impl<'a> CurrentRules<'a> {
-    fn new(report: &Report, texts: &'a [String]) -> Self {
+    fn new(report: &'a Report) -> Self {
         let digests = HashSet::<&str>::from_iter(report.sources.iter().map(|it| &*it.digest));
-        let with_limits = texts.iter().filter(|text| !text.starts_with("--deny "));
+        let mut values = HashMap::<_, HashSet<_>>::new();
+        for rule in report.rules.iter().map(|it| &it.rule) {
+            values.entry(key(rule)).or_default().insert(rule.value());
+        }
         Self {
-            texts: texts.iter().map(String::as_str).collect(),
-            names: with_limits.map(|text| without_limit(text)).collect(),
+            values,
             is_known: report.unlisted_rules == 0 && digests.len() <= 1,
         }
     }
 
     /// What has become of a rule; none if it is in force, or may be.
-    fn change(&self, rule: &str) -> Option<Outdated> {
-        if !self.is_known {
+    fn change(&self, rule: &'a RuleLabel) -> Option<Outdated> {
+        // Some limits come from no rule of the file, such as the least one for management addresses.
+        if !self.is_known || rule.argument().is_none() {
             return None;
         }
-        let rule = comparable(rule);
-        // Some limits come from no rule of the file, such as the least one for management addresses.
-        let is_listed = [
-            "--limit ",
-            "--receive-limit ",
-            "--rate ",
-            "--connections ",
-            "--deny ",
-        ]
-        .iter()
-        .any(|flag| rule.starts_with(flag));
-
-        match self.names.contains(without_limit(&rule)) {
-            _ if !is_listed || self.texts.contains(&*rule) => None,
-            true => Some(Outdated::RuleChanged),
-            false => Some(Outdated::RuleDeleted),
+        match self.values.get(&key(rule)) {
+            Some(values) if values.contains(&rule.value()) => None,
+            Some(_) => Some(Outdated::RuleChanged),
+            None => Some(Outdated::RuleDeleted),
         }
     }
 }
 
-/// The text of a rule with its selectors sorted, because their order has no meaning.
-fn comparable(rule: &str) -> String {
-    let rule = without_signatures(rule);
-    // A denial has no limit, so an equals sign belongs to its selector.
-    let name = match rule.starts_with("--deny ") {
-        true => &rule,
-        false => without_limit(&rule),
-    };
-    let Some((flag, selectors)) = name.split_once(' ') else {
-        return rule;
-    };
-
-    let mut selectors = Vec::from_iter(selectors.split(',').map(str::trim));
-    selectors.sort_unstable();
-    format!("{flag} {}{}", selectors.join(","), &rule[name.len()..])
-}
-
-/// The flag and the selectors of a rule. A default, such as `--rate 3msg/s`, has only a flag.
-fn without_limit(rule: &str) -> &str {
-    let parts = rule.rsplit_once('=').or(rule.split_once(' '));
-    parts.map_or(rule, |(name, _limit)| name)
+/// The flag and the selectors of a rule, however these were ordered and spelt.
+fn key(rule: &RuleLabel) -> (&str, Vec<String>) {
+    let selectors = rule.selectors().iter();
+    let selectors = selectors.map(|selector| without_signatures(&selector.to_string()));
+    (rule.flag(), selectors.collect())
 }
 
 /// These are recorded once for a connection or a process, although their cause lasts. So their age proves no end.

@@ -127,9 +127,9 @@ impl<'a> Rows<'a> {
 
         Some(GroupReport {
             selector: Some(self.selectors.of_client(note)),
-            denied_by: denial.map(|rule| without_signatures(rule)),
+            denied_by: denial.map(|rule| rule.retyped(without_signatures)),
             quotas: quotas
-                .map(|share| without_signatures(&share.quota.rule))
+                .map(|share| share.quota.rule.retyped(without_signatures))
                 .collect(),
             from: names.peer.to_string(),
             is_anonymous: names.user.is_none(),
@@ -359,7 +359,7 @@ fn notes<'a>(usage: &'a Usage, clients: &'a [&ClientRow]) -> impl Iterator<Item 
 fn with_limit(limit: &Limit, counts: Latest<Count>) -> ClientDirection {
     ClientDirection {
         limit: limit.size.0,
-        rule: limit.rule.to_string(),
+        rule: limit.rule.clone(),
         latest: counts,
     }
 }

@@ -306,11 +306,7 @@ impl<'a> Indexer<'a> {
 
     /// No row names a rule that has not applied yet. So a rule also gets the clients that it spells out.
     fn of_rule(&mut self, row: &RuleReport) -> FoundBy {
-        let spec = row
-            .rule
-            .split_once(' ')
-            .and_then(|(_, spec)| spec.rsplit_once('='));
-        let mut own = Terms::from_iter(spec.into_iter().flat_map(|(text, _)| selectors(text)));
+        let mut own = Terms::from_iter(row.rule.selectors().iter().map(ToString::to_string));
         let user = own.iter().find_map(|term| term.strip_prefix("user:"));
         let id = own.iter().find_map(|term| term.strip_prefix("client:"));
         let vhost = own.iter().find_map(|term| term.strip_prefix("vhost:"));

@@ -274,7 +274,7 @@ impl Loader<'_> {
         }
 
         RuleReport {
-            rule: rule.text,
+            rule: RuleLabel::of_stored(&rule.text),
             kind: rule.kind,
             direction: rule.direction,
             limit: rule.limit,
@@ -308,7 +308,7 @@ impl Loader<'_> {
             peer: problem.peer,
             peers: problem.peers.iter().copied().take(MAX_SHARERS).collect(),
             text: text(&problem.text),
-            rule: problem.rule.clone(),
+            rule: problem.rule.as_deref().map(RuleLabel::of_stored),
             hint: problem.hint.as_deref().map(text),
             count: count(problem.count),
             id_count: problem.id_count,
@@ -403,7 +403,8 @@ fn add_rules(problems: &mut [ProblemReport], rules: &[format::Rule]) {
         if hint.is_some_and(|hint| hint.contains(" is in debt")) {
             rule.clone_into(&mut problem.text);
         }
-        problem.rule = Some(whole_rules.get(rule).copied().unwrap_or(rule).to_owned());
+        let whole = whole_rules.get(rule).copied().unwrap_or(rule);
+        problem.rule = Some(RuleLabel::of_stored(whole));
         problem.hint = hint.map(str::to_owned);
     }
 }

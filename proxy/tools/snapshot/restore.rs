@@ -192,7 +192,7 @@ fn sizes_by_rule(observed: &Observed, reassignment: &Reassignment) -> HashMap<St
     let mut by_rule = HashMap::<_, PassedSizes>::new();
     for rule in observed.rules.iter().filter(|rule| rule.has_applied) {
         let is_vacated = |direction| {
-            let rule = (direction, rule.rule.as_str().into());
+            let rule = (direction, rule.rule.clone());
             reassignment.vacated.contains(&rule)
         };
         if !Direction::ALL.into_iter().any(is_vacated) {
@@ -230,10 +230,8 @@ fn restore_rules(mut by_rule: HashMap<String, PassedSizes>, policy: &Policy, ser
 }
 
 /// The flag and the selectors of a rule, as a snapshot spells them.
-fn key(rule: &str) -> String {
-    RuleLabel::of_stored(&without_signatures(rule))
-        .name()
-        .to_string()
+fn key(rule: &RuleLabel) -> String {
+    rule.retyped(without_signatures).name().to_string()
 }
 
 /// The beginning of 2025. No snapshot is older, but a clock without a battery starts at a year such as 1970 or 2000.

@@ -269,7 +269,7 @@ fn problem(problem: &ProblemReport) -> format::Problem {
         peer: problem.peer,
         peers: problem.peers.clone(),
         text: problem.text.clone(),
-        rule: problem.rule.clone(),
+        rule: problem.rule.as_deref().map(str::to_owned),
         hint: problem.hint.clone(),
         count: problem.count,
         id_count: problem.id_count,

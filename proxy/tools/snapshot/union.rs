@@ -11,7 +11,6 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use gate::protocols::Settings;
-use policy::RuleLabel;
 use tokio::time::Instant;
 
 use super::format::{Limits, Snapshot, Source};
@@ -328,7 +327,7 @@ fn busier(one: Busiest, other: Busiest) -> Busiest {
 /// Rules are found by their selectors, because another node may spell a size otherwise, or may still have an earlier one.
 fn add_rules(rules: &mut [RuleReport], others: Vec<RuleReport>) {
     let key = |rule: &RuleReport| {
-        let name = RuleLabel::of_stored(&rule.rule).name().to_string();
+        let name = rule.rule.name().to_string();
         [name, rule.kind.clone(), rule.direction.clone()]
     };
     let add = |one: Load, other: Load| Load {

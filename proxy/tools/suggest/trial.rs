@@ -27,13 +27,8 @@ impl<K: Copy> Trial<K> {
 
         let mut keys = Vec::new();
         for (key, selectors) in rules {
-            let mut rule = Rule::new(ByteSize(0), "");
-            for selector in selectors {
-                rule.narrow(selector.clone())
-                    .expect("one selector of each kind");
-            }
             keys.push(key);
-            spec.send_rules.push(rule);
+            spec.send_rules.push(Rule::with_selectors(0, "", selectors));
         }
 
         spec.options.has_server_names = in_force.options().has_server_names;

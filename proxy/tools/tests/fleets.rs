@@ -208,7 +208,11 @@ fn a_held_or_denied_login_has_its_names_instead_of_its_address() {
         let restrain = |id| {
             let mut login = device(user, id);
             login.is_accepted = false;
-            let event = QuotaEvent::new(restraint.clone(), rule.into(), Mode::Enforce);
+            let event = QuotaEvent::new(
+                restraint.clone(),
+                policy::RuleLabel::of_stored(rule),
+                Mode::Enforce,
+            );
             event.report(&services.metrics, &services.traffic, &login);
         };
         restrain("meter3");

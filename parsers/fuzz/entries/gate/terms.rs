@@ -128,11 +128,7 @@ fn rules(size: ByteSize) -> Vec<Rule> {
         Glob::new("c*").map(Selector::Client),
         VhostPattern::new("prod").map(Selector::Vhost),
     ];
-    let rule = |selector| {
-        let mut rule = Rule::new(size, "--limit");
-        rule.narrow(selector).expect("a rule without selectors");
-        rule
-    };
+    let rule = |selector| Rule::with_selectors(size.0, "--limit", &[selector]);
     selectors.into_iter().flatten().map(rule).collect()
 }
 

@@ -20,10 +20,10 @@ pub use self::partly_known::{HiddenNames, PartlyKnown};
 use self::partly_known::{ListedRule, Matcher, RuleMatch};
 use super::overlap::extent::{Extent, Members};
 use crate::matcher::clients::DEFAULT_VHOST;
-use crate::matcher::rule_set::RuleId;
+use crate::matcher::rule_set::{RuleId, RuleSet};
 use crate::pattern::Pattern;
 use crate::rules::rule::{AnyRule, vhost_of};
-use crate::{AddressSyntax, Glob, GroupName, Limit, Policy, Rule, Selector};
+use crate::{AddressSyntax, Direction, Glob, GroupName, Limit, Policy, Rule, Selector};
 
 /// The limits of one direction today and afterwards.
 #[derive(Debug)]
@@ -58,6 +58,8 @@ pub enum RuleReach<'a> {
 #[derive(Debug)]
 struct ChangeTable<'a> {
     policy: &'a Policy,
+    /// Its rules of this direction.
+    set: &'a RuleSet<Limit>,
     /// In their configured order, without those that repeat the selectors of an earlier one.
     rules: Vec<ListedRule<'a>>,
     /// Their positions.
@@ -72,9 +74,13 @@ struct ChangeTable<'a> {
 
 impl<'a> Comparison<'a> {
     /// Each policy comes with its rules of one direction, and after them its default as a rule without selectors.
-    pub fn new(now: (&'a Policy, &'a [Rule]), then: (&'a Policy, &'a [Rule])) -> Self {
+    pub fn new(
+        direction: Direction,
+        now: (&'a Policy, &'a [Rule]),
+        then: (&'a Policy, &'a [Rule]),
+    ) -> Self {
         let [mut now, mut then] =
-            [now, then].map(|(policy, rules)| ChangeTable::new(policy, rules));
+            [now, then].map(|(policy, rules)| ChangeTable::new(policy, direction, rules));
         now.compare_with(&then);
         then.compare_with(&now);
         Self {
@@ -105,7 +111,7 @@ impl<'a> Comparison<'a> {
         is_wanted: impl Fn(&Limit) -> bool,
     ) -> Vec<Lowering<'a>> {
         let [today, afterwards] =
-            [&self.now, &self.then].map(|table| Matcher::new(table.policy, messages));
+            [&self.now, &self.then].map(|table| Matcher::new(table, messages));
         let mut removed = None;
         let mut found = Vec::new();
         for (new, twin) in self.then.rules.iter().zip(&self.then.twins) {
@@ -149,11 +155,11 @@ impl<'a> Comparison<'a> {
                         && permitted >= smallest
                         && today.matches(old) != RuleMatch::None
                         && self.may_hand_over(old, new, messages)
-                        && today.winner_over(old, &self.now.rules).is_none()
+                        && today.winner_over(old).is_none()
                 });
 
             if let Some(old) = old
-                && afterwards.winner_over(new, &self.then.rules).is_none()
+                && afterwards.winner_over(new).is_none()
             {
                 let is_removal = !is_added && self.now.is_wider(old, messages);
                 let cause = if is_removal {
@@ -177,27 +183,29 @@ impl<'a> Comparison<'a> {
         rules: impl Iterator<Item = &'r Rule>,
         messages: &PartlyKnown<'_>,
     ) -> Vec<RuleReach<'a>> {
-        let matcher = Matcher::new(self.then.policy, messages);
+        let matcher = Matcher::new(&self.then, messages);
         let reach = |rule: &Rule| {
-            let listed = self
-                .then
-                .rules
-                .get(*self.then.by_selectors.get(rule.selectors())?)?;
+            let listed = self.then.with(rule.selectors())?;
             let found = Some(matcher.matches(listed)).filter(|found| *found != RuleMatch::None)?;
             let repeated = (listed.entry.rule != rule).then_some(listed);
-            Some(
-                match matcher.winner_over(listed, &self.then.rules).or(repeated) {
-                    Some(winner) if found == RuleMatch::All => {
-                        RuleReach::Outranked(winner.entry.rule.limit())
-                    }
-                    _ => RuleReach::Possible,
-                },
-            )
+            Some(match matcher.winner_over(listed).or(repeated) {
+                Some(winner) if found == RuleMatch::All => {
+                    RuleReach::Outranked(winner.entry.rule.limit())
+                }
+                _ => RuleReach::Possible,
+            })
         };
 
         rules
             .map(|rule| reach(rule).unwrap_or(RuleReach::Unmatched))
             .collect()
+    }
+
+    /// The selectors of each new rule that matches all these messages.
+    pub fn covering(&self, messages: &PartlyKnown<'_>) -> Vec<&'a [Selector]> {
+        let matcher = Matcher::new(&self.then, messages);
+        let rules = matcher.covering().iter();
+        rules.map(|it| it.entry.rule.selectors()).collect()
     }
 
     /// Whether two rules that both tables have may be equal in precedence, and have changed places.
@@ -254,7 +262,7 @@ impl<'a> Comparison<'a> {
 }
 
 impl<'a> ChangeTable<'a> {
-    fn new(policy: &'a Policy, all: &'a [Rule]) -> Self {
+    fn new(policy: &'a Policy, direction: Direction, all: &'a [Rule]) -> Self {
         let (mut rules, mut by_selectors) = (Vec::new(), HashMap::new());
         for rule in all {
             let at = rules.len();
@@ -264,6 +272,7 @@ impl<'a> ChangeTable<'a> {
         }
         Self {
             policy,
+            set: &policy.sizes.get(direction).set,
             rules,
             by_selectors,
             twins: Vec::new(),
@@ -297,6 +306,11 @@ impl<'a> ChangeTable<'a> {
         groups
             .flat_map(|group| group.users.iter().map(|user| (&group.name, user)))
             .collect()
+    }
+
+    /// The first rule with these selectors.
+    fn with(&self, selectors: &[Selector]) -> Option<&ListedRule<'a>> {
+        self.rules.get(*self.by_selectors.get(selectors)?)
     }
 
     fn twin_of(&self, rule: &ListedRule<'_>) -> Option<usize> {

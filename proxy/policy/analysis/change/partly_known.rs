@@ -1,5 +1,6 @@
 //! Matches rules against messages of which some names are hidden.
 
+use super::ChangeTable;
 use std::cell::OnceCell;
 
 use super::super::overlap::extent::{Extent, Members};
@@ -9,7 +10,7 @@ use crate::matcher::precedence::Precedence;
 use crate::matcher::rule_set::RuleId;
 use crate::pattern::{AddressMap, Fit};
 use crate::rules::rule::AnyRule;
-use crate::{AddressPattern, AddressSyntax, Identity, Policy, Rule, Selector};
+use crate::{AddressPattern, AddressSyntax, Identity, Rule, Selector};
 
 /// The names in which some messages may differ from the one that stands for them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -69,8 +70,10 @@ pub(super) struct ListedRule<'a> {
     for_names: OnceCell<Box<AddressMap<(), Fit>>>,
 }
 
-/// Some messages as one policy sees them.
-pub(super) struct Matcher<'a> {
+/// Some messages as one table sees them.
+pub(super) struct Matcher<'a, 'r> {
+    table: &'a ChangeTable<'r>,
+    covering: OnceCell<Vec<&'a ListedRule<'r>>>,
     messages: &'a PartlyKnown<'a>,
     client: KnownClient<'a>,
     addresses: Option<Extent<'a>>,
@@ -103,9 +106,12 @@ impl<'a> ListedRule<'a> {
     }
 }
 
-impl<'a> Matcher<'a> {
-    pub(super) fn new(policy: &'a Policy, messages: &'a PartlyKnown<'a>) -> Self {
+impl<'a, 'r> Matcher<'a, 'r> {
+    pub(super) fn new(table: &'a ChangeTable<'r>, messages: &'a PartlyKnown<'a>) -> Self {
+        let policy = table.policy;
         Self {
+            table,
+            covering: OnceCell::new(),
             messages,
             client: policy
                 .clients
@@ -134,21 +140,33 @@ impl<'a> Matcher<'a> {
         found
     }
 
-    /// A rule of the list that comes before `rule` for all the messages.
-    pub(super) fn winner_over<'l, 'r>(
-        &self,
-        rule: &ListedRule<'_>,
-        list: &'l [ListedRule<'r>],
-    ) -> Option<&'l ListedRule<'r>> {
+    /// The rules of the table that match all the messages. They match the example too, so the real matcher finds them.
+    pub(super) fn covering(&self) -> &[&'a ListedRule<'r>] {
+        self.covering.get_or_init(|| {
+            let (table, messages) = (self.table, self.messages);
+            let address = messages.address.map(str::as_bytes);
+            let found = table.set.candidates(&self.client, address, messages.syntax);
+            let selectors = found.map(|limit| limit.rule.selectors());
+            let default: &[Selector] = &[];
+
+            let listed = selectors.chain([default]).filter_map(|it| table.with(it));
+            let mut all = Vec::from_iter(listed.filter(|it| self.matches(it) == RuleMatch::All));
+            all.sort_by_key(|it| it.entry.id);
+            all.dedup_by_key(|it| it.entry.id);
+            all
+        })
+    }
+
+    /// A rule of the table that comes before `rule` for all the messages.
+    pub(super) fn winner_over(&self, rule: &ListedRule<'_>) -> Option<&'a ListedRule<'r>> {
         let own = (
             self.precedence(rule)
                 .unwrap_or_else(|| rule.entry.extent.best.clone()),
             rule.entry.id,
         );
 
-        let covering = list
-            .iter()
-            .filter(|rule| rule.entry.extent.best <= own.0 && self.matches(rule) == RuleMatch::All);
+        let covering = self.covering().iter().copied();
+        let covering = covering.filter(|rule| rule.entry.extent.best <= own.0);
         let ranked = covering.map(|rule| {
             (
                 (

@@ -100,10 +100,9 @@ fn is_catch_all(rule: &dyn AnyRule) -> bool {
 /// A default has the lowest precedence, so it does what the catch-all was meant to do.
 fn remedy(winner: &dyn AnyRule) -> String {
     let default = || {
-        let (flag, rule) = winner.text().split_once(' ')?;
-        let (_, value) = rule.rsplit_once('=')?;
-        let (_, default) = DEFAULTS.into_iter().find(|&(of, _)| of == flag)?;
-        Some(format!("{default} {value}"))
+        let rule = winner.label();
+        let (_, default) = DEFAULTS.into_iter().find(|&(of, _)| of == rule.flag())?;
+        Some(format!("{default} {}", rule.value()?))
     };
     match default().filter(|_| is_catch_all(winner) && winner.selectors().len() == 1) {
         Some(default) => {

@@ -24,7 +24,7 @@ fn lifted(set: &RuleSet<Quota>) -> Vec<(&Quota, &Quota)> {
     let members = Members::new(set.clients().declared());
     let limits = set.values().iter();
     let limits = limits.filter(|it| it.amount > 0 && !it.is_default());
-    let mut limits = Vec::from_iter(limits.map(|it| (it, Extent::new(&it.selectors))));
+    let mut limits = Vec::from_iter(limits.map(|it| (it, Extent::new(it.rule.selectors()))));
     limits.sort_by_key(|(quota, _)| unit(quota));
     let mut comparisons = 0..MAX_COMPARISONS;
     let mut found = Vec::new();
@@ -42,14 +42,14 @@ fn lifted(set: &RuleSet<Quota>) -> Vec<(&Quota, &Quota)> {
 
 /// The rank of what a quota counts by: each user, each vhost and so on. The higher unit wins.
 fn unit(quota: &Quota) -> u8 {
-    quota.selectors.first().map_or(0, Selector::rank)
+    quota.rule.rank()
 }
 
 fn looks_additional(quota: &Quota, shared: &Quota) -> bool {
-    let is_for_one = quota
-        .selectors
-        .first()
-        .is_some_and(|it| matches!(it, Selector::Group(_)) || Fit::of_selector(it) == Fit::NAME);
+    let is_for_one =
+        quota.rule.selectors().first().is_some_and(|it| {
+            matches!(it, Selector::Group(_)) || Fit::of_selector(it) == Fit::NAME
+        });
     // Connections have no period.
     let per_second = |it: &Quota| it.amount as f64 / it.period.as_secs_f64().max(f64::EPSILON);
     !is_for_one || per_second(quota) <= per_second(shared)

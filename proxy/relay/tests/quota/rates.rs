@@ -16,7 +16,6 @@ pub(in crate::relay) fn with_rate(
 ) -> Arc<Relay> {
     let quota = Quota {
         kind,
-        selectors: Vec::new(),
         amount,
         period,
         rule: "--rate".into(),

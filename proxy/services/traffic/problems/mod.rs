@@ -7,6 +7,7 @@
 pub(super) mod kind;
 pub(super) mod loops;
 
+use policy::RuleLabel;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
@@ -110,7 +111,7 @@ pub(crate) struct ProblemReport {
     pub(crate) text: String,
     /// The rate, the connection limit or the denial that has caused it.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) rule: Option<String>,
+    pub(crate) rule: Option<RuleLabel>,
     /// Why that rule has applied the last time, or what to change.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) hint: Option<String>,
@@ -198,7 +199,11 @@ impl ProblemReport {
     }
 
     /// A problem that a rule causes. Its text is that rule.
-    pub(crate) fn of_rule(kind: &ProblemKind, fields: &ConnectionFields<'_>, rule: &str) -> Self {
+    pub(crate) fn of_rule(
+        kind: &ProblemKind,
+        fields: &ConnectionFields<'_>,
+        rule: &RuleLabel,
+    ) -> Self {
         let mut problem = Self::of_client(kind, fields, rule);
         let claimed_name = claimed_name(fields);
         // The logins from one IP address share a problem, which keeps only the latest claim.
@@ -209,7 +214,7 @@ impl ProblemReport {
             // A rule applies to the names that a login claims.
             clients: Some(BTreeSet::from_iter(named_client(fields))),
             claimed_name,
-            rule: Some(without_signatures(rule)),
+            rule: Some(rule.retyped(without_signatures)),
             ..problem
         }
     }
@@ -277,7 +282,7 @@ impl ProblemList {
         &self,
         kind: &ProblemKind,
         fields: &ConnectionFields<'_>,
-        rule: &str,
+        rule: &RuleLabel,
     ) -> Option<u64> {
         // A reload denies accepted clients, and then their logins. Both belong to the rule, and not to a user's row.
         let login = ConnectionFields {

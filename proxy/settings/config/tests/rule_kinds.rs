@@ -53,7 +53,7 @@ proptest! {
         prop_assert_eq!(quotas, Vec::from_iter(sent.iter().cycle().take(3).cloned()));
         let question = Question { who, known_as: None, direction: Direction::ToBroker, address: None, syntax };
         let action = explain_action(policy, &question).unwrap().rule;
-        prop_assert_eq!(&action.and_then(|it| selectors(&it.text)), &sent);
+        prop_assert_eq!(&action.and_then(|it| selectors(&it.rule)), &sent);
         prop_assert_eq!(policy.is_unadvertised(&ClientNames::new(who, None, syntax)), sent.is_some());
     }
 }

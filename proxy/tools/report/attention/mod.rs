@@ -8,6 +8,7 @@ mod problems;
 #[cfg(test)]
 mod tests;
 
+use policy::RuleLabel;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -54,7 +55,7 @@ pub(crate) struct Attention {
     pub(crate) largest: Option<SizeAndLimit>,
     /// The rule of that limit. Scripts expect a size wherever they find this key.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) rule: Option<String>,
+    pub(crate) rule: Option<RuleLabel>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) row: Option<RowIndex>,
     /// Indexes into `oversized`.
@@ -307,7 +308,7 @@ fn over_limit(
         };
         // The rule of the largest message does not explain what is refused now.
         if (&latest.rule, latest.limit) != (&largest.rule, largest.limit) {
-            let limit = match is_default(&latest.rule) {
+            let limit = match latest.rule.is_default_size() {
                 true => format!("the default of {}", exact_limit(latest.limit)),
                 false => without_flag(&latest.rule).to_owned(),
             };
@@ -351,7 +352,7 @@ fn about_size(
     direction: Direction,
     messages: u64,
     largest: SizeAndLimit,
-    rule: &str,
+    rule: &RuleLabel,
 ) -> Attention {
     let (noun, limit) = match (direction, messages) {
         (Direction::ToBroker, _) => ("", "limit"),
@@ -370,12 +371,12 @@ fn about_size(
         _ => Severity::Warning,
     };
 
-    let source = match is_default(rule) {
+    let source = match rule.is_default_size() {
         true => format!("the default is {}", exact_limit(largest.limit)),
         false => format!("the rule is {}", without_flag(rule)),
     };
     let bound = if messages > 1 { "up to " } else { "" };
-    let origin = match is_default(rule) {
+    let origin = match rule.is_default_size() {
         true => "default",
         false => without_flag(rule),
     };
@@ -403,10 +404,8 @@ fn compared(size: u64, limit: u64) -> String {
     format!("{} {relation} {}", bytes(size), exact_limit(limit))
 }
 
-fn is_default(rule: &str) -> bool {
-    matches!(rule, "--max-message-size" | "--max-receive-size")
-}
-
-fn without_flag(rule: &str) -> &str {
-    rule.strip_prefix("--limit ").unwrap_or(rule)
+/// The flag of a size rule for senders goes without saying.
+fn without_flag(rule: &RuleLabel) -> &str {
+    let argument = rule.argument().filter(|_| rule.flag() == "--limit");
+    argument.unwrap_or(rule)
 }

@@ -2,6 +2,7 @@
 //!
 //! One flooder under a rate causes up to five kinds of problem. For the operator, they are one matter.
 
+use policy::{RuleLabel, Selector};
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Attention, RowIndex, Severity};
@@ -18,7 +19,7 @@ use crate::tools::shared::text::{AFTER_USER, denied_clients, with_backlog, with_
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Matter<'a> {
     /// The rule of a rate, a connection limit or a denial.
-    Rule(&'a str),
+    Rule(&'a RuleLabel),
     /// The kind of any other problem.
     Kind(&'a str),
 }
@@ -210,7 +211,7 @@ fn name(problem: &ProblemReport, accepted: &BTreeSet<&str>) -> Option<String> {
 }
 
 /// Describes a finding about a rule by its first kind of problem, and lists the others.
-fn describe_rule(finding: &mut Attention, rule: &str, problems: &[&ProblemReport]) {
+fn describe_rule(finding: &mut Attention, rule: &RuleLabel, problems: &[&ProblemReport]) {
     let has_happened = |kind: &&str| problems.iter().any(|problem| problem.kind == *kind);
     let mut kinds = Restraint::problem_kinds().filter(has_happened);
     if let Some(first) = kinds.next() {
@@ -220,7 +221,7 @@ fn describe_rule(finding: &mut Attention, rule: &str, problems: &[&ProblemReport
     // A single problem has more to say, such as the burst that a dry run proposes.
     let text = match problems {
         [only] => with_hint(only),
-        _ => rule.to_owned(),
+        _ => rule.to_string(),
     };
     let waiting = problems.iter().filter_map(|it| it.waiting_bytes);
     finding.waiting_bytes = waiting.reduce(u64::saturating_add);
@@ -231,7 +232,11 @@ fn describe_rule(finding: &mut Attention, rule: &str, problems: &[&ProblemReport
     finding.detail = format!("{text}{further}");
     finding.brief = Some(with_backlog(&text, finding.waiting_bytes) + &further);
 
-    if let Some(selectors) = rule.strip_prefix("--deny ") {
+    if let Some(selectors) = rule.typed().filter(|_| rule.is_denial()) {
+        let has_id = rule
+            .selectors()
+            .iter()
+            .any(|it| matches!(it, Selector::Client(_)));
         finding.name = selectors.to_owned();
         // A dry run may have counted the same clients before.
         let denials = problems.iter().filter(|it| it.kind == finding.summary);
@@ -239,7 +244,7 @@ fn describe_rule(finding: &mut Attention, rule: &str, problems: &[&ProblemReport
         if let Some(clients) = clients {
             finding.who = Some(format!("{selectors} ({clients})"));
             finding.row = None;
-        } else if selectors.contains("client:") && !selectors.contains('*') {
+        } else if has_id && !selectors.contains('*') {
             // The rule names its client already.
             finding.who = None;
         }

@@ -51,7 +51,7 @@ fn restrain(
     let event = QuotaEvent {
         restraint,
         backlog: Some(Arc::downgrade(&backlog)),
-        rule: rule.into(),
+        rule: policy::RuleLabel::of_stored(rule),
         mode: Mode::Enforce,
         is_logged: true,
         debt: None,

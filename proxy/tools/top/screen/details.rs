@@ -226,7 +226,7 @@ impl Details<'_> {
     fn rule(&mut self, rule: &RuleReport) {
         let report = self.scope.report;
         if rule.amount.is_some() {
-            let own = Some(without_signatures(&rule.rule));
+            let own = Some(rule.rule.retyped(without_signatures));
             return self.problems(&indexes(&report.problems, |it| it.rule == own));
         }
 

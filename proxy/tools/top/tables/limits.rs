@@ -29,7 +29,7 @@ pub(crate) fn rules<'a>(scope: &TableScope<'a>) -> Listing<'a> {
         };
         let limit = rule.amount.clone();
         let cells = [
-            (RULE, rule.rule.clone()),
+            (RULE, rule.rule.to_string()),
             (LIMIT, limit.unwrap_or_else(|| (scope.limit)(rule.limit))),
             (LARGEST, largest),
             (APPLIED, rule.applied.clone()),
@@ -112,7 +112,7 @@ pub(crate) fn largest<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             (DIRECTION, entry.direction.clone()),
             (SIZE, bytes(entry.size)),
             (LIMIT, (scope.limit)(entry.limit)),
-            (RULE, entry.rule.clone()),
+            (RULE, entry.rule.to_string()),
             (AGO, age(entry.age_seconds)),
         ];
         let cells = cells.into_iter().chain(scope.vhosts(&entry.client.vhost));

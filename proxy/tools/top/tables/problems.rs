@@ -232,7 +232,7 @@ pub(crate) fn oversized<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             (DIRECTION, message.direction.clone()),
             (SIZE, bytes(message.size)),
             (LIMIT, (scope.limit)(message.limit)),
-            (RULE, message.rule.clone()),
+            (RULE, message.rule.to_string()),
             (RESULT, result(entry)),
             (COUNT, count(message.messages)),
             (AGO, age(message.age_seconds)),

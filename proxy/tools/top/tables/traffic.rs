@@ -172,7 +172,7 @@ fn group<'a>(
         (LARGEST, marked(largest)),
         (LIMIT, (scope.limit)(way.traffic.limit)),
         (SHARE, share(percent)),
-        (RULE, way.traffic.rule.clone()),
+        (RULE, way.traffic.rule.to_string()),
         (OVER, marked(count(over_limit))),
         (MESSAGES, marked(count(messages))),
         (PER_SECOND, peak),
@@ -253,7 +253,7 @@ fn address_listing<'a>(
             (LARGEST, format!("{sampled}{largest}")),
             (LIMIT, (scope.limit)(entry.limit)),
             (SHARE, percent.unwrap_or("-".into())),
-            (RULE, entry.rule.clone()),
+            (RULE, entry.rule.to_string()),
             (
                 OVER,
                 bound(entry.is_lower_bound).to_owned() + &count(entry.over_limit),

@@ -278,11 +278,9 @@ pub(crate) fn escalations(harness: &Harness) -> Vec<Option<Escalation>> {
 
 /// Rules from their selectors and their values.
 pub(crate) fn client_rules<'a, V>(rules: impl Iterator<Item = (&'a str, V)>) -> Vec<ClientRule<V>> {
-    let rule = |(text, value)| {
-        ClientRule::like(
-            &clients_spec("--no-advertise-to", text).expect("selectors"),
-            value,
-        )
+    let rule = |(text, value)| ClientRule {
+        rule: clients_spec("--no-advertise-to", text).expect("selectors"),
+        value,
     };
     rules.map(rule).collect()
 }

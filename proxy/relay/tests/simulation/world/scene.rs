@@ -109,7 +109,6 @@ impl Scene {
         let rules = self.rules.iter().filter(|_| has_rules);
         let quotas = rules.map(|&(kind, amount)| Quota {
             kind,
-            selectors: Vec::new(),
             amount,
             period: Duration::from_secs(1),
             rule: kind.name().into(),
