@@ -195,6 +195,22 @@ fn each_rule_that_outranks_a_changed_one_for_a_sender_is_named() {
 }
 
 #[test]
+fn an_outranked_rule_is_found_behind_thousands_of_changes_and_in_another_spelling() {
+    let rules = |size| {
+        let others = (0..2_000).map(|it| format!("--limit address:other{it}/*={size}\n"));
+        let others = String::from_iter(others);
+        format!("{others}--limit address:orders/*=1Mi\n--limit address:orders={size}")
+    };
+    let mut site = Site::new(&rules("2Mi"));
+    site.syntax = Name;
+    site.send("web c shop", "orders/new", 100_000);
+    has(
+        &site.plan(&rules("3Mi"), None),
+        &["address:orders=3Mi outranked by --limit address:orders/*=1Mi for web"],
+    );
+}
+
+#[test]
 fn almost_equal_messages_on_both_sides_of_a_boundary_are_no_single_one() {
     // These sizes are just above the boundary of a class or of a bucket.
     for largest in [699_060, 1_048_580, 1_398_110] {

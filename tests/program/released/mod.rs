@@ -18,27 +18,13 @@ use crate::support::{
 };
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/program/released");
-const RELEASES: [&str; 14] = [
-    "commit_d762efa",
-    "commit_cb43c04",
-    "commit_458c18b",
-    "commit_9290d24",
-    "version_0_1_2",
-    "version_0_1_3",
-    "version_0_1_4",
-    "version_0_1_5",
-    "version_0_1_6",
-    "version_0_1_7",
-    "version_0_1_8",
-    "version_0_1_9",
-    "version_0_1_10",
-    "version_0_1_11",
-];
 
-/// The lines of a fixture of all releases, without comments.
+/// The lines of a fixture of all releases that have it, without comments.
 fn lines(file: &str) -> Vec<String> {
-    let read = |release| fs::read_to_string(format!("{FOLDER}/{release}/{file}")).unwrap();
-    let text = RELEASES.map(read).concat();
+    let releases = fs::read_dir(FOLDER).unwrap().map(|it| it.unwrap().path());
+    let files = releases.map(|it| it.join(file)).filter(|it| it.is_file());
+    let text = String::from_iter(files.map(|it| fs::read_to_string(it).unwrap()));
+    assert!(!text.is_empty(), "no release has {file}");
     let lines = text.lines().filter(|line| !line.starts_with('#'));
     lines.map(str::to_owned).collect()
 }
@@ -259,7 +245,8 @@ fn the_log_and_top_keep_their_json_keys() {
         include_str!("version_0_1_9/top-keys.txt"),
         include_str!("version_0_1_10/top-keys.txt"),
         include_str!("version_0_1_11/top-keys.txt"),
-        include_str!("version_0_1_13/top-keys.txt")
+        include_str!("version_0_1_13/top-keys.txt"),
+        include_str!("version_0_2_0/top-keys.txt")
     );
     for pointer in keys.lines() {
         assert!(report.pointer(pointer).is_some(), "{pointer}: {report}");

@@ -178,3 +178,21 @@ fn a_snapshot_of_0_1_13_keeps_the_one_delayed_device_of_a_user() {
     }
     assert!(top["by_client"][1]["no_selector"].is_string(), "{top}");
 }
+
+#[test]
+fn a_snapshot_of_0_2_0_keeps_the_ids_of_its_refusals_and_the_clients_of_its_problems() {
+    let top = top_report(&format!("{FOLDER}/snapshots/version-1-ids.json"));
+    for (path, expected) in [
+        ("/oversized/0/ids/0/message_id", json!("order-4712")),
+        ("/oversized/0/ids/1/correlation_id", json!("task-1")),
+        ("/oversized/0/ids/1/size", json!(2_000_000)),
+        ("/problems/1/rule", json!("--rate client:meter2*=1msg/1h")),
+        ("/by_client/1/name", json!("sensor meter24")),
+        ("/by_client/1/problems", json!([1])),
+        ("/by_client/2/name", json!("sensor meter8")),
+        ("/rules/3/rule", json!("--deny user:CN=rogue")),
+    ] {
+        assert_eq!(top.pointer(path), Some(&expected), "{path}");
+    }
+    assert_eq!(top.pointer("/by_client/2/problems"), None);
+}
