@@ -1,7 +1,7 @@
 //! How a limit, a quota or a denial names its rule.
 //!
 //! A [`RuleLabel`] is made while a rule is parsed, and outlives its policy in notes and reports. It keeps the parts of its
-//! rule, so nobody has to split its text. Only a snapshot and a report in JSON hold the bare text, which
+//! rule, so its text need not be split again. Only a snapshot and a report in JSON hold the bare text, which
 //! [`RuleLabel::of_stored`] reads.
 
 use std::borrow::Borrow;
@@ -23,7 +23,7 @@ struct Label {
     /// `FLAG SELECTORS=VALUE`, in which the selectors or the value may be missing.
     text: Box<str>,
     flag_len: usize,
-    /// Where the selectors stand in the text.
+    /// The range of the selectors in the text.
     typed: Option<Range<usize>>,
     value_start: Option<usize>,
     selectors: Box<[Selector]>,

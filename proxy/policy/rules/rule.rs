@@ -24,7 +24,7 @@ impl Rule {
         Self { limit }
     }
 
-    /// A rule that nobody has typed. Of two selectors of one kind, the first one counts.
+    /// A rule that a tool has derived. Of two selectors of one kind, the first one counts.
     pub fn with_selectors(size: u64, text: impl Into<RuleLabel>, all: &[Selector]) -> Self {
         let mut selectors = Vec::new();
         for selector in all {
