@@ -197,6 +197,12 @@ fn value(
 
 /// Names the flag that was probably meant.
 fn advise(name: &str, scope: FlagScope) -> String {
+    // An item of `args` in YAML is one word, even with a space.
+    if let Some((flag, _)) = name.split_once(' ')
+        && let Some(known) = in_any_spelling(flag).filter(|it| it.flag.value.is_some())
+    {
+        return format!("join {} and its value with =", known.flag.name);
+    }
     if let Some(advice) = guesses::answer(name).filter(|_| scope == FlagScope::CommandLine) {
         return advice;
     }

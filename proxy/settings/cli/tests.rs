@@ -93,6 +93,10 @@ fn every_invalid_argument_is_reported_in_one_line() {
     let cases: &[(&[&str], &str)] = &[
         (&["--bogus"], "unknown flag \"--bogus\": "),
         (&["--bogus=1"], "unknown flag \"--bogus\": "),
+        (
+            &["--linger 1s"],
+            "unknown flag \"--linger 1s\": join --linger and its value with =",
+        ),
         (&["-x"], "unknown flag \"-x\": "),
         (&["-"], "unknown flag \"-\": "),
         (&["--Lingr", "1s"], "unknown flag \"--Lingr\": "),
