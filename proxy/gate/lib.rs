@@ -74,5 +74,5 @@ mod walk;
 pub use policy;
 
 pub use self::contract::*;
-pub use self::guard::token::{find_signature, masked_name};
+pub use self::guard::token::find_signature;
 pub use self::settings::SharedSettings;

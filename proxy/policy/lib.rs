@@ -45,6 +45,7 @@ pub use decide::usage::{JudgedMessage, RuleUsage, SetBy, Volume};
 pub use matcher::precedence::tie_key;
 pub use matcher::rule_set::RuleId;
 pub use options::{PolicyOptions, Provenance};
+pub use pattern::masked::{is_masked, masked_name};
 pub use pattern::spelling::delivered_topics;
 pub use pattern::{AddressPattern, Glob, PatternError, VhostPattern};
 pub use rules::action::{Action, Mode, OnOversize};

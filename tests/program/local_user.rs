@@ -1,6 +1,7 @@
 //! Local users, and names that are secrets. A PROXY header makes a client remote.
 
 use crate::support::mqtt::{Connect, Version, packet, sized_publish};
+use crate::support::wait_for;
 use crate::support::{Conversation, FakeBroker, Peer, Sidecar, field, pass};
 
 const PROXIES: &str = "--proxy-protocol-from=127.0.0.1/32";
@@ -54,8 +55,9 @@ fn a_token_in_place_of_a_user_name_is_matched_but_not_shown() {
         field(&refusal, "user").starts_with("A1b2\u{2026}"),
         "{refusal}"
     );
-    // The rest of an id tells the devices of one token apart.
-    assert_eq!(field(&refusal, "client"), field(&refusal, "user") + "-door");
+    // The digest of an id tells the devices of one token apart.
+    let id = field(&refusal, "client");
+    assert!(id.starts_with("A1b2\u{2026}") && id != field(&refusal, "user"));
     let top = crate::verify::printed(&sidecar, &["top", "--json"]);
     let log = format!("{:?}", sidecar.log_lines());
     assert!(top.contains("A1b2") && !top.contains(TOKEN) && !log.contains(TOKEN));
@@ -83,6 +85,52 @@ fn plan_judges_a_device_whose_token_it_does_not_know() {
         let printed = crate::verify::printed(&conversation.sidecar, &words);
         let forecast = serde_json::from_str(&printed).unwrap();
         assert_eq!(field(&forecast, "verdict"), verdict, "{user}");
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn the_tools_keep_the_rule_of_a_masked_device_and_its_selector_denies_it() {
+    const NAME: &str = "camera-00a1b2c3d4e5f607";
+    for rule in [
+        "--limit user:camera-00a1b2c3d4e5f607",
+        "--limit user:camera-*",
+        "--limit user:camera-00a1*",
+        "--limit client:*f607",
+        "--group */cameras=hall,*f607\n--limit group:*/cameras",
+    ] {
+        let limits = format!("--max-message-size 10Ki\n{rule}=100Ki\n");
+        let [file, planned] = [(); 2].map(|()| tempfile::NamedTempFile::new().unwrap());
+        std::fs::write(&file, format!("{limits}--dry-run\n")).unwrap();
+        std::fs::write(&planned, &limits).unwrap();
+        let conversation = Conversation::start(&["--limits-file", file.path().to_str().unwrap()]);
+        let sidecar = &conversation.sidecar;
+        let connect = Connect {
+            user: Some(NAME),
+            ..Connect::new(Version::V311, NAME)
+        };
+        let (mut client, mut broker) = conversation.client_with(&connect);
+        let message = sized_publish(Version::V311, 0, "image", 60_000);
+        pass(&mut client, &mut broker, &message, "a message");
+
+        let json = |words: &[&str]| -> serde_json::Value {
+            serde_json::from_str(&crate::verify::printed(sidecar, words)).unwrap()
+        };
+        let selector = wait_for("the device's row", || {
+            let top = json(&["top", "--json"]);
+            Some(top.pointer("/by_client/0/selector")?.as_str()?.to_owned())
+        });
+        let plan = json(&["plan", "--json", planned.path().to_str().unwrap()]);
+        assert_eq!(plan["verdict"], "pass", "{rule}: {plan}");
+        let suggestion = crate::verify::printed(sidecar, &["suggest"]);
+        let flags = suggestion.lines().filter(|it| it.starts_with("--"));
+        let expected = format!("{limits}--dry-run");
+        assert!(flags.eq(expected.lines()), "{rule}: {suggestion}");
+
+        assert!(!selector.contains(NAME));
+        std::fs::write(&file, format!("{limits}--deny {selector}\n")).unwrap();
+        sidecar.signal("HUP");
+        sidecar.nth_line("client denied", 1);
     }
 }
 

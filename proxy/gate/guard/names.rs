@@ -1,13 +1,13 @@
 //! The names of a client, from TLS and from its handshake. Later names replace earlier ones.
 
-use policy::RuleLabel;
-use policy::VhostSource;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use policy::{AddressSyntax, ClientNames, Identity, Limits, Policy};
+use policy::{
+    AddressSyntax, ClientNames, Identity, Limits, Policy, RuleLabel, VhostSource, masked_name,
+};
 
-use super::token::{Token, masked_name};
+use super::token::Token;
 use crate::quirks::amqp10_brokers::BrokerKind;
 use crate::settings::Opening;
 
@@ -38,7 +38,7 @@ pub(crate) struct Names {
 #[derive(Debug)]
 struct MaskedNames {
     user: String,
-    /// Its id may contain that name. The rest of the id stays, because it tells the clients of a user apart.
+    /// Its id is masked too if it contains that name.
     client: Option<String>,
 }
 
@@ -126,7 +126,13 @@ impl Names {
         let user = self.user.as_deref().filter(|_| self.subject.is_none());
         self.masked = user.and_then(|user| {
             let masked = masked_name(user)?;
-            let client = self.client.as_ref().map(|id| id.replace(user, &masked));
+            let client = self
+                .client
+                .as_deref()
+                .and_then(|id| match id.contains(user) {
+                    true => masked_name(id),
+                    false => Some(id.to_owned()),
+                });
             Some(Box::new(MaskedNames {
                 user: masked,
                 client,

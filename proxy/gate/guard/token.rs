@@ -72,15 +72,6 @@ pub(super) fn proves(password: &[u8], user: &str) -> bool {
     }
 }
 
-/// The start and a digest of a name with so long a run of letters and digits that it may be a token; none for other names.
-pub fn masked_name(name: &str) -> Option<String> {
-    let mut runs = name.split(|it: char| !it.is_ascii_alphanumeric());
-    runs.any(|run| run.len() >= 16).then(|| {
-        let start = String::from_iter(name.chars().take(4));
-        format!("{start}\u{2026}{:08x}", crate::hash::hash_of(name) as u32)
-    })
-}
-
 /// The position of the first signature of a token within a short text, such as a user name. A token is of no use
 /// without it.
 pub fn find_signature(text: &str) -> Option<Range<usize>> {

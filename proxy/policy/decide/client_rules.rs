@@ -5,8 +5,9 @@
 
 use crate::matcher::clients::Reading;
 use crate::matcher::rule_set::{RuleId, RuleSet};
+use crate::pattern::masked::{is_masked, stand_in};
 use crate::rules::rule::AnyRule;
-use crate::{AddressSyntax, Identity, OnOversize, Policy, RuleLabel};
+use crate::{AddressSyntax, Identity, OnOversize, Policy, RuleLabel, Selector};
 
 /// A value for the clients that match some selectors.
 #[derive(Clone, Debug)]
@@ -47,6 +48,37 @@ impl<'a> ClientNames<'a> {
 }
 
 impl Policy {
+    /// A user and a client id that can stand for masked ones, to which the gate has applied this rule. Each is none
+    /// unless a wildcard of the rule has matched a hidden part.
+    pub fn stand_ins(&self, who: &Identity<'_>, applied: &RuleLabel) -> [Option<String>; 2] {
+        if !who.user.into_iter().chain(who.client).any(is_masked) {
+            return [None, None];
+        }
+
+        let (mut users, mut ids) = (Vec::new(), Vec::new());
+        for selector in applied.selectors() {
+            match selector {
+                Selector::User(pattern) => users.push(pattern),
+                Selector::Client(pattern) => ids.push(pattern),
+                // The selector of the user ranks higher, and says more.
+                Selector::Group(name) if users.is_empty() => {
+                    let groups = self.clients.declared().iter();
+                    users.extend(
+                        groups
+                            .filter(|it| it.name == *name)
+                            .flat_map(|it| &it.users),
+                    );
+                }
+                Selector::Group(_)
+                | Selector::Peer(_)
+                | Selector::Address(_)
+                | Selector::Vhost(_) => {}
+            }
+        }
+        [(who.user, users), (who.client, ids)]
+            .map(|(name, patterns)| stand_in(name?, patterns.into_iter()))
+    }
+
     /// The action that a rule chooses for a client.
     pub fn action_for(&self, names: &ClientNames<'_>) -> Option<OnOversize> {
         let id = self.action_rule(names)?;

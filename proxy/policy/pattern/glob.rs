@@ -1,10 +1,12 @@
 //! Patterns in which `*` matches any characters, or none.
 
+use super::masked::is_mask_of;
 use std::sync::Arc;
 
 use super::{Pattern, PatternError, Shape};
 
 /// A name, or a pattern in which `*` matches any characters or none. No other character is special.
+/// A name also matches its masked form, and the reverse.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Glob {
     /// The pattern as written; not empty.
@@ -36,7 +38,8 @@ impl Pattern for Glob {
     }
 
     fn matches(&self, name: &[u8]) -> bool {
-        glob_matches(self.text.as_bytes(), name)
+        let text = self.text.as_bytes();
+        glob_matches(text, name) || is_mask_of(text, name) || is_mask_of(name, text)
     }
 }
 

@@ -5,6 +5,7 @@
 //! share a table with the fixed text as the key. So a name needs one lookup for each shape
 //! in use, and even thousands of patterns have only a few shapes.
 
+use super::masked::digest;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A pattern for names.
@@ -52,6 +53,14 @@ impl Shape {
         Self::Words(separator, fixed.fold(0, |bits, (_, at)| bits | 1 << at))
     }
 
+    /// The fingerprint under which a [`PatternMap`] files a text. A name shares it with its masked form.
+    fn key(self, text: &[u8]) -> u32 {
+        match self {
+            Self::WHOLE => digest(text),
+            _ => self.fingerprint(text),
+        }
+    }
+
     /// A hash of the fixed parts of a text.
     pub(super) fn fingerprint(self, text: &[u8]) -> u32 {
         match self {
@@ -95,7 +104,7 @@ impl<P: Pattern, V: Copy> PatternMap<P, V> {
     pub(crate) fn insert(&mut self, pattern: P, value: V) {
         let shape = pattern.wildcard().map_or(Shape::WHOLE, |_| pattern.shape());
         let entry = (
-            shape.fingerprint(pattern.text().as_bytes()),
+            shape.key(pattern.text().as_bytes()),
             self.patterns.len() as u32,
         );
         self.shapes.entry(shape).or_default().insert(entry);
@@ -114,7 +123,7 @@ impl<P: Pattern, V: Copy> PatternMap<P, V> {
     pub(crate) fn find(&self, name: &[u8], mut found: impl FnMut(V)) {
         for (shape, table) in &self.shapes {
             probe();
-            let fingerprint = shape.fingerprint(name);
+            let fingerprint = shape.key(name);
             let alike = table.range((fingerprint, 0)..=(fingerprint, u32::MAX));
             for (pattern, value) in alike.filter_map(|it| self.patterns.get(it.1 as usize)) {
                 probe();

@@ -10,6 +10,7 @@ pub(super) mod address_map;
 mod fit;
 mod glob;
 mod map;
+pub(super) mod masked;
 pub(super) mod spelling;
 mod user;
 mod vhost;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use policy::{Direction, Limit, Rule, Selector};
 
-use super::masked::MaskedUsers;
+use crate::services::names::without_signatures;
 use crate::services::traffic::sizes::replay::Judge;
 use crate::services::traffic::{ByDirection, Note};
 use crate::settings::cli::{self, CommandLine, EarlyExit};
@@ -40,14 +40,10 @@ pub(super) struct CompiledLimits {
 
 impl PlannedChange {
     /// Fails with the errors of `--check`.
-    pub(super) fn new(
-        process: &Process,
-        new: &NewFile<'_>,
-        users: &MaskedUsers<'_>,
-    ) -> Result<Self, EarlyExit> {
+    pub(super) fn new(process: &Process, new: &NewFile<'_>) -> Result<Self, EarlyExit> {
         let NodeLimits { flags, file } = &process.limits;
-        let flags = Vec::from_iter(flags.iter().map(|flag| users.as_noted(flag)));
-        let file = file.as_ref().map(|text| Arc::from(users.as_noted(text)));
+        let flags = Vec::from_iter(flags.iter().map(|flag| as_noted(flag)));
+        let file = file.as_ref().map(|text| Arc::from(as_noted(text)));
         let unusable = |fault: &dyn std::fmt::Display| {
             EarlyExit::configuration([format!(
                 "{} has limits that this sizegate cannot use: {fault}",
@@ -71,7 +67,7 @@ impl PlannedChange {
         let (mut line, _) = cli::read(kept.map(Into::into));
         line.flags.limits_file = Some(new.path.to_owned());
 
-        let text = new.text.clone().map(|text| users.as_noted(&text).into());
+        let text = new.text.clone().map(|text| as_noted(&text).into());
         let then = CompiledLimits::new(&line, &text)?;
         Warning::refuse_mistakes(&then.warnings, &then.line)?;
         Ok(Self {
@@ -126,4 +122,9 @@ impl CompiledLimits {
             warnings,
         })
     }
+}
+
+/// Flags whose tokens look as they do in the notes.
+fn as_noted(flags: &str) -> String {
+    String::from_iter(flags.split_inclusive('\n').map(without_signatures))
 }

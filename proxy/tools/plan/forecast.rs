@@ -16,7 +16,7 @@ use super::change::{NewFile, PlannedChange};
 use super::denied::{self, DeniedClient};
 use super::edits::{FlagEdit, edits};
 use super::hidden::{Doubts, HiddenMessages, Reach, compare};
-use super::masked::MaskedUsers;
+use super::masked::MaskedNames;
 use super::outranked::{self, Outranking};
 use crate::services::traffic::sizes::replay::sightings;
 use crate::services::traffic::{Note, Sighting, SizeClass, smallest_similar};
@@ -108,14 +108,14 @@ pub(super) struct ForecastRow<'a> {
 
 impl<'a> Forecast<'a> {
     pub(super) fn new(file: &NewFile<'_>, processes: &'a [Process]) -> Result<Self, EarlyExit> {
-        let masked = MaskedUsers::of(processes);
+        let masked = MaskedNames::of(processes);
         let mut groups = Vec::<NodeGroup<'_>>::new();
         for process in processes {
             match groups.iter_mut().find(|it| *it.limits == process.limits) {
                 Some(group) => group.observed.push(&process.observed),
                 None => groups.push(NodeGroup {
                     limits: &process.limits,
-                    change: PlannedChange::new(process, file, &masked)?,
+                    change: PlannedChange::new(process, file)?,
                     observed: vec![&process.observed],
                 }),
             }

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use policy::Direction;
+use policy::{Direction, is_masked};
 use serde::{Deserialize, Serialize};
 
 use super::attention::attention;
@@ -150,8 +150,13 @@ fn no_match_notes(report: &Report) -> Vec<String> {
         [others @ .., last] => Some(format!("tables of {} and {last} are", others.join(", "))),
     };
     let crowded = tables.map(|it| format!("The {it} full, so a row may be missing. To follow one client in the log, use --debug-for."));
+    let mut users = report
+        .by_client
+        .iter()
+        .filter_map(|row| row.user.as_deref());
     crowded
         .into_iter()
+        .chain(users.any(is_masked).then(|| MASKED.to_owned()))
         .chain(report.advertises_limits.then(|| WITHHELD.to_owned()))
         .chain([IDLE.to_owned(), SAMPLED.to_owned()])
         .collect()
@@ -202,6 +207,8 @@ fn refused_earlier(way: &GroupDirection) -> Latest<bool> {
 
 pub(crate) const WITHHELD: &str =
     "A client may hold back a message over its limit unseen; see --no-advertise.";
+const MASKED: &str =
+    "A name that may be a token is shown only by its start, so search for that start.";
 const IDLE: &str = "A connected client is not listed until it has had a message; see --debug-for.";
 const SAMPLED: &str =
     "Messages of up to 8 KiB are only sampled, so a rare address may have no row.";

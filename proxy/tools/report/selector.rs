@@ -5,7 +5,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use policy::{AddressSyntax, VhostSource};
+use policy::{AddressSyntax, VhostSource, is_masked};
 use serde::{Deserialize, Serialize};
 use unicode_width::UnicodeWidthChar;
 
@@ -121,7 +121,7 @@ fn fault(kind: &str, name: &str) -> Option<&'static str> {
             || c == '\u{AD}'
     };
     let is_vhost = kind == "vhost";
-    Some(if is_altered(name) {
+    Some(if is_altered(name) && (is_vhost || !is_masked(name)) {
         "is shortened or changed here, so a rule with this text would miss it"
     } else if name.contains(is_invisible) {
         "has a line break or an invisible character, which a copy would lose"

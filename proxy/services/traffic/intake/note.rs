@@ -203,6 +203,10 @@ impl Note {
     /// The limits of its client under another policy.
     pub(crate) fn limits(&self, policy: &Arc<Policy>) -> Limits {
         let mut who = self.identity();
+        let [user, client] = policy.stand_ins(&who, &self.rule);
+        who.user = user.as_deref().or(who.user);
+        who.client = client.as_deref().or(who.client);
+
         let limits = policy.identify(&who, self.syntax);
         match policy::split_user(&who, self.syntax) {
             Some(split) => who = split,
