@@ -56,11 +56,14 @@ mod calls {
         socket.bind((ip, 0).into())
     }
 
-    /// The addresses of the interfaces that are up.
+    /// The addresses of the interfaces that are up. Those on the loopback interface come last, because such an alias
+    /// usually moves between hosts.
     pub(crate) fn host_addresses() -> Vec<IpAddr> {
         let interfaces = getifaddrs().into_iter().flatten();
-        let are_up = interfaces.filter(|it| it.flags.contains(InterfaceFlags::IFF_UP));
-        Vec::from_iter(are_up.filter_map(|interface| {
+        let mut are_up =
+            Vec::from_iter(interfaces.filter(|it| it.flags.contains(InterfaceFlags::IFF_UP)));
+        are_up.sort_by_key(|it| it.flags.contains(InterfaceFlags::IFF_LOOPBACK));
+        Vec::from_iter(are_up.into_iter().filter_map(|interface| {
             let address = interface.address?;
             let v4 = address.as_sockaddr_in().map(|it| it.ip().into());
             v4.or_else(|| Some(address.as_sockaddr_in6()?.ip().into()))

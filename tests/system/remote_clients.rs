@@ -73,6 +73,16 @@ fn only_a_local_client_comes_from_loopback_unless_all_are_to() {
 }
 
 #[test]
+fn a_client_borrows_no_alias_on_loopback_while_the_host_has_another_address() {
+    isolated(|| {
+        run("ip address add 198.51.100.5/32 dev lo");
+        let broker = FakeBroker::start();
+        let _sidecar = start(&broker, &[]);
+        assert_eq!(accepted(&broker, BROKER_V6, None).0, BROKER);
+    });
+}
+
+#[test]
 fn a_proxy_header_says_who_is_remote_unless_another_host_claims_loopback() {
     isolated(|| {
         let broker = FakeBroker::start();
