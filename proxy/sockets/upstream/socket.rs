@@ -63,7 +63,7 @@ pub(super) async fn open(
 }
 
 async fn connect(address: SocketAddr, purpose: DialPurpose) -> io::Result<TcpStream> {
-    if !SpareSources::lock().are_needed_for(address) {
+    if !SpareSources::lock().are_needed_for(address, purpose, Instant::now()) {
         match dial(new_socket(address, purpose)?, address, purpose).await {
             Err(error) if error.kind() == ErrorKind::AddrNotAvailable && has_source(address) => {}
             result => return result,
@@ -208,9 +208,13 @@ impl SpareSources {
         lock(&SOURCES)
     }
 
-    fn are_needed_for(&self, destination: SocketAddr) -> bool {
+    fn are_needed_for(&self, destination: SocketAddr, purpose: DialPurpose, now: Instant) -> bool {
+        let pause = match purpose {
+            DialPurpose::Traffic { .. } => SEARCH_PAUSE,
+            DialPurpose::PortCheck | DialPurpose::Watch => SEARCH_PAUSE_OF_CHECKS,
+        };
         self.exhausted
-            .is_some_and(|(full, since)| full == destination && since.elapsed() < SEARCH_PAUSE)
+            .is_some_and(|(full, since)| full == destination && now < since + pause)
     }
 
     /// Binds a socket to the next address, with the same port as long as possible: the kernel withholds
@@ -237,10 +241,27 @@ const FIRST_SPARE: Ipv4Addr = Ipv4Addr::new(127, 1, 0, 0);
 const SPARE_ADDRESSES: u32 = 1024;
 /// The pause after the kernel has found no free port. Each such search visits all ports.
 const SEARCH_PAUSE: Duration = Duration::from_secs(1);
+/// Checks never end, so they would stop the thread of an idle fleet for that search each second.
+const SEARCH_PAUSE_OF_CHECKS: Duration = Duration::from_secs(600);
 
 #[cfg(all(test, target_os = "linux", not(portable)))]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_port_check_does_not_repeat_a_vain_search_for_a_port_each_second() {
+        let (broker, since) = ((Ipv4Addr::LOCALHOST, 1).into(), Instant::now());
+        let sources = SpareSources {
+            exhausted: Some((broker, since)),
+            index: 0,
+            port: 0,
+        };
+        let are_needed = |seconds| {
+            let now = since + Duration::from_secs(seconds);
+            sources.are_needed_for(broker, DialPurpose::Watch, now)
+        };
+        assert_eq!([10, 1_000].map(are_needed), [true, false]);
+    }
 
     #[test]
     fn a_port_check_withholds_its_ack_and_ends_with_a_reset() {

@@ -26,6 +26,9 @@ use crate::site::{
 pub(crate) const LIMITS: &str = "--max-message-size 1Mi\n--limit address:backup/#=8Mi\n\
     --rate client:device*=1msg/s\n--connections 1000000\n";
 
+/// To close so many connections takes longer than the default permits.
+pub(crate) const FLAGS: &[&str] = &["--drain-timeout=25s"];
+
 pub(crate) fn play(site: &mut Site, count: usize) -> String {
     let bystander = site.log_in(site.dial(0).unwrap(), "bystander").unwrap();
     let mut crowd = Crowd { site, bystander };
@@ -175,12 +178,19 @@ fn restart_broker(site: &mut Site) {
         pair.broker.shutdown(Shutdown::Write).unwrap();
     }
     close_after_sizegate(site);
-    let waiting = Vec::from_iter((0..count / 10).map(|number| greet(site, number)));
+    // Only the first ones may come before sizegate has closed its port.
+    let retry = |number| site.greet(site.dial(number)?, &format!("device{number:07}"));
+    let waiting = Vec::from_iter((0..count / 10).flat_map(retry));
     for (mut device, _) in waiting {
         // sizegate ends the wait without a word.
         site.has_failed |= device.read(&mut [0]).is_ok_and(|len| len > 0);
     }
     SockRef::from(&site.broker).listen(BACKLOG).unwrap();
+    let began = Instant::now();
+    while site.dial(0).is_err() {
+        assert!(began.elapsed() < PATIENCE, "the port stays closed");
+        sleep(Duration::from_millis(100));
+    }
 }
 
 /// Closes both ends of each connection as soon as sizegate has closed the device's.

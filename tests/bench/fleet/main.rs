@@ -28,15 +28,15 @@ fn main() -> ExitCode {
         let parts: Vec<&str> = scene.split(':').collect();
         let chosen_count = parts.get(2).and_then(|it| it.parse().ok());
         let count = chosen_count.unwrap_or(usize::MAX);
-        let limits = if parts[0] == "crowd" {
-            crowd::LIMITS
-        } else {
-            ""
+        let (flags, limits) = match parts[0] {
+            "crowd" => (crowd::FLAGS, crowd::LIMITS),
+            _ => (&[][..], ""),
         };
         let mut site = Site::start(
             &program,
             parts[1].parse().unwrap(),
             parts.contains(&"tls"),
+            flags,
             limits,
         );
         let began = Instant::now();

@@ -86,7 +86,13 @@ pub(crate) enum Sender {
 
 impl Site {
     /// `limits` is the text of the limits file.
-    pub(crate) fn start(program: &str, mebibytes: usize, uses_tls: bool, limits: &str) -> Self {
+    pub(crate) fn start(
+        program: &str,
+        mebibytes: usize,
+        uses_tls: bool,
+        flags: &[&str],
+        limits: &str,
+    ) -> Self {
         let broker = listen();
         let group = PathBuf::from(format!(
             "/sys/fs/cgroup/fleet-{}",
@@ -102,7 +108,7 @@ impl Site {
             .args([program, "--listen=0.0.0.0:0", "--limits-file", LIMITS_FILE]);
         fs::write(LIMITS_FILE, limits).unwrap();
         // The devices log in one after the other, and the emulated machine is slow.
-        command.arg("--handshake-timeout=5m");
+        command.arg("--handshake-timeout=5m").args(flags);
         command.arg(format!("--upstream={}", broker.local_addr().unwrap()));
         command.arg(format!(
             "--threads={}",
