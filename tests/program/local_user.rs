@@ -67,24 +67,68 @@ fn a_token_in_place_of_a_user_name_is_matched_but_not_shown() {
 #[cfg(target_os = "linux")]
 fn plan_judges_a_device_whose_token_it_does_not_know() {
     const TOKEN: &str = "A1b2C3d4E5f6G7h8I9j0";
-    let conversation = Conversation::start(&["--max-message-size=1Mi"]);
-    let connect = Connect {
-        user: Some(TOKEN),
-        ..Connect::new(Version::V5, "c")
-    };
-    let (mut client, mut broker) = conversation.client_with(&connect);
-    let message = sized_publish(Version::V5, 0, "t", 5_000);
-    pass(&mut client, &mut broker, &message, "a message");
-    drop((client, broker));
-    conversation.sidecar.nth_line("connection closed", 1);
+    const JWT: &str = "eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJjYW1lcmEifQ.c2lnbmF0dXJl";
+    let (whole, of_jwt) = (format!("user:{TOKEN}=1000"), format!("user:{JWT}=1Mi"));
+    let (wildcard, wider) = ("user:A1b2C3*=1Mi", format!("user:{TOKEN}=1Mi"));
+    let cases: [(_, _, &[&str], _); 9] = [
+        (TOKEN, "user:*=1Mi", &["user:*=1Mi", &whole], "refused"),
+        (
+            TOKEN,
+            "user:*=1Mi",
+            &["user:*=1Mi", "user:bob=1000"],
+            "pass",
+        ),
+        (TOKEN, "user:*=1Mi", &["user:*=1Mi", "user:b*=1000"], "pass"),
+        (
+            TOKEN,
+            "user:*=1Mi",
+            &["user:*=1Mi", "user:A1b2C*=1000"],
+            "unknown",
+        ),
+        (
+            TOKEN,
+            "vhost:/=1Mi",
+            &["vhost:/=1Mi", "user:*I9j0=1000"],
+            "unknown",
+        ),
+        (
+            TOKEN,
+            "vhost:/=1Mi",
+            &["vhost:/=1Mi", "group:*/g=1000"],
+            "unknown",
+        ),
+        (TOKEN, wildcard, &[wildcard, &whole], "refused"),
+        (TOKEN, wildcard, &[&wider], "pass"),
+        (JWT, &of_jwt, &[&of_jwt], "pass"),
+    ];
+    for (user, in_force, planned, verdict) in cases {
+        let [now, then] = [&[in_force][..], planned].map(|rules| {
+            let rules = String::from_iter(rules.iter().map(|it| format!("--limit {it}\n")));
+            let file = tempfile::NamedTempFile::new().unwrap();
+            let text = format!("--max-message-size 2000\n--group */g=*I9j0\n{rules}");
+            std::fs::write(&file, text).unwrap();
+            file
+        });
+        let conversation = Conversation::start(&["--limits-file", now.path().to_str().unwrap()]);
+        let connect = Connect {
+            user: Some(user),
+            ..Connect::new(Version::V5, "c")
+        };
+        let (mut client, mut broker) = conversation.client_with(&connect);
+        let message = sized_publish(Version::V5, 0, "t", 50_000);
+        pass(&mut client, &mut broker, &message, "a message");
+        drop((client, broker));
+        conversation.sidecar.nth_line("connection closed", 1);
 
-    let file = tempfile::NamedTempFile::new().unwrap();
-    for (user, verdict) in [(TOKEN, "refused"), ("*I9j0", "unknown")] {
-        std::fs::write(&file, format!("--limit user:{user}=1000\n")).unwrap();
-        let words = ["plan", "--json", file.path().to_str().unwrap()];
+        let words = ["plan", "--json", then.path().to_str().unwrap()];
         let printed = crate::verify::printed(&conversation.sidecar, &words);
         let forecast = serde_json::from_str(&printed).unwrap();
-        assert_eq!(field(&forecast, "verdict"), verdict, "{user}");
+        assert_eq!(
+            field(&forecast, "verdict"),
+            verdict,
+            "{planned:?}: {printed}"
+        );
+        assert_eq!(printed.contains("shown only in part"), verdict == "unknown");
     }
 }
 

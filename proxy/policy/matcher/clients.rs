@@ -3,6 +3,7 @@
 //! Both can differ from what the client has sent: its groups follow from `--group`, and RabbitMQ puts an MQTT
 //! client into the vhost `/`. `scopes` then finds the rules for the client.
 
+use crate::pattern::masked::may_match_hidden;
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -303,6 +304,23 @@ impl KnownClient<'_> {
             Selector::Group(name) => self.fit_in(name).is_some(),
             Selector::Vhost(pattern) => self.is_in(pattern),
             Selector::Address(_) => true,
+        }
+    }
+
+    /// Whether a selector that does not match may match the hidden part of a masked name.
+    pub(crate) fn may_match_hidden(&self, selector: &Selector) -> bool {
+        let Identity { user, client, .. } = self.who;
+        match selector {
+            Selector::Client(glob) => may_match_hidden(glob, client),
+            Selector::User(glob) => may_match_hidden(glob, user),
+            Selector::Group(name) if user.is_some_and(crate::is_masked) => {
+                let groups = self.clients.declared.iter().filter(|it| it.name == *name);
+                let mut members = groups.flat_map(|it| &it.users);
+                members.any(|it| may_match_hidden(it, user))
+            }
+            Selector::Group(_) | Selector::Peer(_) | Selector::Vhost(_) | Selector::Address(_) => {
+                false
+            }
         }
     }
 

@@ -1,6 +1,6 @@
 //! Patterns in which `*` matches any characters, or none.
 
-use super::masked::is_mask_of;
+use super::masked::is_same_name;
 use std::sync::Arc;
 
 use super::{Pattern, PatternError, Shape};
@@ -38,8 +38,8 @@ impl Pattern for Glob {
     }
 
     fn matches(&self, name: &[u8]) -> bool {
-        let text = self.text.as_bytes();
-        glob_matches(text, name) || is_mask_of(text, name) || is_mask_of(name, text)
+        glob_matches(self.text.as_bytes(), name)
+            || self.wildcard().is_none() && is_same_name(&self.text, name)
     }
 }
 

@@ -20,32 +20,51 @@ pub fn masked_name(name: &str) -> Option<String> {
 
 /// Whether a name has the form of a [`masked_name`].
 pub fn is_masked(name: &str) -> bool {
-    shown_digest(name.as_bytes()).is_some()
+    Mask::within(name).is_some_and(|it| it.end.is_empty())
 }
 
 /// A hash that is the same for a name and for its masked form.
 pub(super) fn digest(name: &[u8]) -> u32 {
-    shown_digest(name).unwrap_or_else(|| hash(name))
+    let mask = str::from_utf8(name).ok().and_then(Mask::within);
+    mask.map_or_else(|| hash(name), |it| it.digest)
 }
 
-/// Whether one name is the masked form of the other.
-pub(super) fn is_mask_of(masked: &[u8], whole: &[u8]) -> bool {
-    let mask = || masked_name(str::from_utf8(whole).ok()?);
-    shown_digest(masked).is_some() && mask().is_some_and(|it| it.as_bytes() == masked)
+/// Whether a name of a rule and that of a client are two forms of one name.
+pub(super) fn is_same_name(in_rule: &str, of_client: &[u8]) -> bool {
+    let Ok(of_client) = str::from_utf8(of_client) else {
+        return false;
+    };
+    let agree = |rule: &str, client: &str| {
+        let both = Mask::within(rule).zip(Mask::within(client));
+        // A stand-in may have a longer start.
+        both.is_some_and(|(rule, own)| {
+            rule.digest == own.digest && own.start.starts_with(rule.start)
+        })
+    };
+    match (is_masked(in_rule), Mask::within(of_client).is_some()) {
+        (true, true) => agree(in_rule, of_client),
+        (true, false) => masked_name(of_client).is_some_and(|it| it == in_rule),
+        (false, true) => masked_name(in_rule).is_some_and(|it| agree(&it, of_client)),
+        (false, false) => false,
+    }
 }
 
 /// A name that can stand for a masked one which is known to match one of these patterns. None if the masked name
-/// matches by itself, or if no wildcard explains the match.
+/// matches by itself, or if no pattern explains the match.
 pub(crate) fn stand_in<'a>(
     masked: &str,
     mut patterns: impl Iterator<Item = &'a Glob> + Clone,
 ) -> Option<String> {
-    let (shown, _) = masked.rsplit_once(MARK).filter(|_| is_masked(masked))?;
+    let shown = Mask::within(masked)?.start;
     if patterns.clone().any(|it| it.matches(masked.as_bytes())) {
         return None;
     }
     patterns.find_map(|pattern| {
-        let (start, rest) = pattern.text().split_once('*')?;
+        let text = pattern.text();
+        let Some((start, rest)) = text.split_once('*') else {
+            // A snapshot omits the signature of a JSON Web Token in a rule.
+            return (text.starts_with(shown) && text.ends_with(MARK)).then(|| text.to_owned());
+        };
         let hidden = match masked.strip_prefix(start) {
             Some(hidden) => hidden,
             None => masked
@@ -56,13 +75,28 @@ pub(crate) fn stand_in<'a>(
     })
 }
 
-fn shown_digest(name: &[u8]) -> Option<u32> {
-    let (start, digits) = name.split_last_chunk::<8>()?;
-    let is_digit = |it: &u8| matches!(it, b'0'..=b'9' | b'a'..=b'f');
-    if !start.ends_with(MARK.as_bytes()) || !digits.iter().all(is_digit) {
-        return None;
+/// Whether a pattern may match the hidden part of a name.
+pub(crate) fn may_match_hidden(pattern: &Glob, name: Option<&str>) -> bool {
+    name.is_some_and(|name| stand_in(name, [pattern].into_iter()).is_some())
+}
+
+/// The parts of a masked name, or of its [`stand_in`].
+struct Mask<'a> {
+    start: &'a str,
+    digest: u32,
+    end: &'a str,
+}
+
+impl<'a> Mask<'a> {
+    fn within(name: &'a str) -> Option<Self> {
+        let (start, rest) = name.rsplit_once(MARK)?;
+        let (digits, end) = rest.split_at_checked(8)?;
+        let is_digest = digits
+            .bytes()
+            .all(|it| matches!(it, b'0'..=b'9' | b'a'..=b'f'));
+        let digest = u32::from_str_radix(digits, 16).ok().filter(|_| is_digest)?;
+        Some(Self { start, digest, end })
     }
-    u32::from_str_radix(str::from_utf8(digits).ok()?, 16).ok()
 }
 
 /// FNV-1a.
@@ -71,7 +105,7 @@ fn hash(name: &[u8]) -> u32 {
     name.iter().fold(0x811C_9DC5, add)
 }
 
-const MARK: &str = "\u{2026}";
+const MARK: char = '\u{2026}';
 const MIN_RUN: usize = 16;
 /// In characters.
 const MIN_START: usize = 4;
@@ -122,7 +156,8 @@ mod tests {
         let stands_in = |text| {
             let pattern = Glob::new(text).unwrap();
             let name = stand_in(MASKED, [&pattern].into_iter())?;
-            Some(pattern.matches(name.as_bytes()) && name.starts_with("camera-"))
+            let all = [text, "camera-*", CAMERA, MASKED].map(|it| Glob::new(it).unwrap());
+            Some(all.iter().all(|it| it.matches(name.as_bytes())))
         };
         for text in ["camera-00a1*", "*f607", "cam*b2*07"] {
             assert_eq!(stands_in(text), Some(true), "{text}");

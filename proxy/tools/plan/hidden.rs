@@ -14,6 +14,7 @@ use policy::{
 };
 
 use super::change::{CompiledLimits, PlannedChange};
+use super::masked::MASKED;
 use crate::services::traffic::sizes::shape::{is_unsafe, shape};
 use crate::services::traffic::{MAX_UNSAMPLED, MOST_CLIENTS, Note, Peak, SizeClass, is_sampled};
 use crate::tools::report::observed::Observed;
@@ -385,6 +386,10 @@ fn reason(lowering: &Lowering<'_>, class: &SizeClass, messages: &PartlyKnown<'_>
     let hidden = messages.hidden;
     let name = cause.typed().unwrap_or(cause);
 
+    let why_for = |is_hidden: bool, name: Option<&str>| match is_hidden {
+        true => Some(MERGED),
+        false => name.is_some_and(policy::is_masked).then_some(MASKED),
+    };
     let why = cause
         .selectors()
         .iter()
@@ -402,12 +407,12 @@ fn reason(lowering: &Lowering<'_>, class: &SizeClass, messages: &PartlyKnown<'_>
             Selector::Peer(_) => hidden
                 .peer
                 .then_some("may be among a sender's further IP addresses, which are not recorded"),
-            Selector::Client(_) => hidden.client.then_some(MERGED),
+            Selector::Client(_) => why_for(hidden.client, messages.who.client),
             Selector::User(_) | Selector::Group(_) | Selector::Vhost(_) => match hidden.aliases {
                 true => {
                     Some("may match a further name of a client, such as the subject of a token")
                 }
-                false => (hidden.user || hidden.vhost).then_some(MERGED),
+                false => why_for(hidden.user || hidden.vhost, messages.who.user),
             },
         });
 

@@ -1,4 +1,4 @@
-//! Finds the changed rules that may match the hidden part of a masked name.
+//! Finds the new denials that may match the hidden part of a masked name. `hidden` does that for sizes.
 
 use std::collections::HashSet;
 
@@ -28,7 +28,7 @@ impl<'a> MaskedNames<'a> {
         Self(starts.collect())
     }
 
-    /// The doubt about a changed rule with a pattern that may match the hidden part of a name.
+    /// The doubt about a new denial with a pattern that may match the hidden part of a name.
     pub(super) fn doubt(&self, edit: &FlagEdit) -> Option<String> {
         let words = edit.flag.split(is_separator);
         let mut patterns = words.filter_map(|word| {
@@ -42,13 +42,12 @@ impl<'a> MaskedNames<'a> {
                 false => start.starts_with(it),
             })
         };
-        let text = "may match a client whose name is shown only in part";
-        patterns
-            .any(may_match)
-            .then(|| format!("{} {text}.", edit.flag))
+        (edit.sets("--deny") && patterns.any(may_match)).then(|| format!("{} {MASKED}.", edit.flag))
     }
 }
 
 fn is_separator(character: char) -> bool {
     character.is_whitespace() || [',', '=', '"', '\''].contains(&character)
 }
+
+pub(super) const MASKED: &str = "may match a client whose name is shown only in part";

@@ -7,7 +7,7 @@
 //! | `forecast` | judges each noted message by both, and reaches the verdict |
 //! | `denied` | finds the observed clients that `--deny` would shut out |
 //! | `hidden` | finds what the change may do to the messages that the notes only stand for |
-//! | `masked` | finds the rules that may match the hidden part of a name |
+//! | `masked` | finds the denials that may match the hidden part of a name |
 //! | `outranked` | finds the rules that keep a changed one from an observed client |
 //! | `caveats` | says what else the operator should know |
 //! | `output` | prints the result |

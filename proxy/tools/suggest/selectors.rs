@@ -124,7 +124,8 @@ pub(super) fn user(class: &SizeClass) -> Option<&str> {
         .split(',')
         .find(|it| is_subject && it.starts_with("CN="))
         .unwrap_or(name);
-    (!name.contains(is_unsafe)).then_some(name)
+    let is_exact = !name.contains(|c| is_unsafe(c) && !(c == '…' && policy::is_masked(name)));
+    is_exact.then_some(name)
 }
 
 fn user_selector(class: &SizeClass) -> Option<Selector> {

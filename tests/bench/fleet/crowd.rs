@@ -130,8 +130,11 @@ fn connect_batch(site: &mut Site) {
     let numbers = site.fleet.len()..site.fleet.len() + BATCH;
     let devices = Vec::from_iter(numbers.map(|number| greet(site, number)));
     let accept = |(_, connect_len): &(_, usize)| {
-        let (mut broker, mut connect) = (site.broker.accept().unwrap().0, vec![0; *connect_len]);
-        broker.read_exact(&mut connect).unwrap();
+        let mut connect = vec![0; *connect_len];
+        // On a busy machine, the broker may accept one of sizegate's checks of its port.
+        let mut broker = std::iter::repeat_with(|| site.broker.accept().unwrap().0)
+            .find(|broker| (&*broker).read_exact(&mut connect).is_ok())
+            .unwrap();
         broker.write_all(Version::V311.connack()).unwrap();
         (connect, broker)
     };

@@ -131,6 +131,7 @@ impl<'a, 'r> Matcher<'a, 'r> {
                 Selector::Address(_) => self.matches_address(rule, selector),
                 _ if self.is_hidden(selector) => RuleMatch::Unknown,
                 _ if self.client.matches(selector) => RuleMatch::All,
+                _ if self.client.may_match_hidden(selector) => RuleMatch::Unknown,
                 _ => RuleMatch::None,
             });
             if found == RuleMatch::None {

@@ -164,10 +164,12 @@ impl Note {
     /// The names that rules have seen otherwise than they are noted.
     pub(crate) fn hidden_names(&self) -> HiddenNames {
         let who = self.identity();
+        // The policy itself knows which rules may match a masked name.
+        let is_hidden = |name: &str| is_altered(name) && !policy::is_masked(name);
         HiddenNames {
             vhost: who.vhost.is_some_and(is_altered),
-            user: who.user.is_some_and(is_altered),
-            client: who.client.is_some_and(is_altered),
+            user: who.user.is_some_and(is_hidden),
+            client: who.client.is_some_and(is_hidden),
             peer: false,
             aliases: !self.is_verified || policy::split_user(&who, self.syntax).is_some(),
         }
