@@ -58,6 +58,12 @@ ACCEPTED = [
         lambda case, _way, _faults: str(case.library) == "older paho 5" and case.scenario in ACKNOWLEDGED,
         "paho before version 2 does not pass the reason code of MQTT 5.0 to the application.",
     ),
+    Difference(
+        {NO_REASON},
+        lambda case, _way, _faults: case.library.name == "HiveMQ 5" and case.scenario in ACKNOWLEDGED,
+        "HiveMQ's client has the sizes only in the acknowledgement within its exception, and not in that exception's"
+        " message.",
+    ),
     # sizegate refuses sooner than the broker does, and so its close arrives between two calls more often.
     Difference(
         {NO_REASON},

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io::{Read, Write};
 use std::net::Shutdown;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::thread::sleep;
@@ -68,8 +69,10 @@ impl Crowd<'_> {
         let (began, cpu, is_over) = (Instant::now(), self.site.cpu(), AtomicBool::new(false));
         let longest = std::thread::scope(|scope| {
             let watcher = scope.spawn(|| longest_wait(&mut self.bystander, &is_over));
-            action(self.site);
+            // The scope waits for the watcher even after a panic.
+            let result = catch_unwind(AssertUnwindSafe(|| action(self.site)));
             is_over.store(true, Relaxed);
+            result.unwrap_or_else(|panic| resume_unwind(panic));
             watcher.join().unwrap()
         });
         self.site.has_failed |= longest > max_wait;
