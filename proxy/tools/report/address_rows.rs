@@ -1,7 +1,7 @@
 //! The report's rows for addresses: their sizes from the classes, and their estimated load.
 //!
 //! A full table of classes drops the names of the smallest messages, however many these are. And the sampler may miss a rare
-//! address. So an address also gets a row from its estimate alone, if it is busy or if no shared row includes it.
+//! address. So the estimate alone creates a row for an address with much traffic, or for one that no shared row includes.
 //! An address with several vhosts gets a part for each, which a filter shows instead.
 
 use std::cmp::Reverse;
