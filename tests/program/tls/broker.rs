@@ -1,12 +1,10 @@
 //! TLS with the broker: which certificates are accepted, and what clients see if it fails.
 
-use super::start;
+use super::{BROKER, start};
 use crate::generate::Valid;
 use crate::support::mqtt::{Connect, Version};
 use crate::support::{Certificates, Conversation, Peer, Sidecar, as_server, chain, field};
 
-/// TLS with the broker.
-const BROKER: [&str; 3] = ["--upstream-tls", "--upstream-tls-ca", "@ca.crt"];
 const IDENTITY: [&str; 4] = [
     "--upstream-tls-cert",
     "@alice.crt",

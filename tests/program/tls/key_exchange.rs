@@ -1,4 +1,4 @@
-//! Which key exchange a client gets.
+//! Which key exchange a client gets, and which ones a broker is offered.
 
 use tokio_rustls::rustls::crypto::CryptoProvider;
 use tokio_rustls::rustls::crypto::aws_lc_rs::default_provider;
@@ -7,11 +7,13 @@ use tokio_rustls::rustls::crypto::aws_lc_rs::kx_group::{
 };
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::rustls::server::Acceptor;
 use tokio_rustls::rustls::version::{TLS12, TLS13};
 use tokio_rustls::rustls::{ClientConfig, ClientConnection, HandshakeKind, RootCertStore};
 
-use super::{SERVER, start};
+use super::{BROKER, SERVER, start};
 use crate::support::Certificates;
+use crate::support::mqtt::{Connect, Version};
 
 #[test]
 fn a_client_gets_the_strongest_exchange_that_it_offers() {
@@ -57,4 +59,24 @@ fn a_client_gets_the_strongest_exchange_that_it_offers() {
         assert_eq!(chosen.name(), expected.name(), "{version:?} {offered:?}");
         assert_eq!(client.handshake_kind(), Some(kind));
     }
+}
+
+#[test]
+fn a_broker_is_offered_the_strongest_exchange_first() {
+    let certificates = Certificates::new();
+    let conversation = start(&certificates, &BROKER);
+    let mut client = conversation.connect();
+    client.send(Connect::new(Version::V5, "c").encode());
+    let broker = conversation.broker.accept();
+
+    let mut acceptor = Acceptor::default();
+    let accepted = loop {
+        let read = acceptor.read_tls(&mut broker.socket()).unwrap();
+        assert_ne!(read, 0, "the connection ends within the ClientHello");
+        if let Some(accepted) = acceptor.accept().unwrap() {
+            break accepted;
+        }
+    };
+    let expected = [X25519MLKEM768, SECP384R1, X25519, SECP256R1].map(|it| it.name());
+    assert_eq!(accepted.client_hello().named_groups().unwrap(), expected);
 }

@@ -15,6 +15,8 @@ use crate::support::{AsClient, Certificates, Conversation, Peer};
 
 /// TLS with clients.
 const SERVER: [&str; 4] = ["--tls-cert", "@server.crt", "--tls-key", "@server.key"];
+/// TLS with the broker.
+const BROKER: [&str; 3] = ["--upstream-tls", "--upstream-tls-ca", "@ca.crt"];
 
 /// A sizegate with these flags, in which `@` stands for the folder of the certificates.
 fn start(certificates: &Certificates, flags: &[&'static str]) -> Conversation {
