@@ -9,7 +9,7 @@ mod lottery;
 #[cfg(test)]
 mod tests;
 
-use std::hash::{BuildHasher, RandomState};
+use std::hash::BuildHasher;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 
@@ -21,6 +21,7 @@ use super::figures::history::{History, Period};
 use super::intake::note::SampledMessage;
 use super::senders::weight::{Weight, lightest};
 use super::{Load, Note, lock};
+use crate::services::hashed::KeyedHasher;
 use crate::services::names::{ConnectionFields, LONGEST};
 
 #[derive(Debug)]
@@ -87,7 +88,7 @@ impl Default for AddressLoads {
             counters: (0..MAX_ADDRESSES).map(|_| Counter::default()).collect(),
             rows: Mutex::new((0..MAX_ADDRESSES).map(|_| None).collect()),
             site: SiteVolume::default(),
-            key: RandomState::new().hash_one(0),
+            key: KeyedHasher::default().hash_one(0),
         }
     }
 }

@@ -10,18 +10,19 @@
 //! ```
 
 use std::fmt;
-use std::hash::{BuildHasher, RandomState};
+use std::hash::BuildHasher;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use policy::JudgedMessage;
 
+use crate::services::hashed::KeyedHasher;
 use crate::services::traffic::smallest_similar;
 
 pub(super) struct RepeatFilter {
     /// The upper half of a hash, and below it the largest size. One word, so that no thread reads a mix of two.
     entries: Box<[AtomicU64]>,
     /// Keyed, so that a client cannot hide one address behind another.
-    hasher: RandomState,
+    hasher: KeyedHasher,
     latest_scope: AtomicU64,
 }
 
@@ -91,7 +92,7 @@ impl Default for RepeatFilter {
     fn default() -> Self {
         Self {
             entries: (0..ENTRIES).map(|_| AtomicU64::new(0)).collect(),
-            hasher: RandomState::new(),
+            hasher: KeyedHasher::default(),
             latest_scope: AtomicU64::new(0),
         }
     }

@@ -19,17 +19,11 @@ use std::hash::BuildHasher;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use crate::services::hashed::HashedMap;
-
-#[cfg(not(test))]
-type Keys = std::hash::RandomState;
-/// The keys decide which ids share a place, so a seeded test needs the same ones in each run.
-#[cfg(test)]
-type Keys = std::hash::BuildHasherDefault<std::hash::DefaultHasher>;
+use crate::services::hashed::{HashedMap, KeyedHasher};
 
 #[derive(Debug, Default)]
 pub(crate) struct LoopDetector {
-    hasher: Keys,
+    hasher: KeyedHasher,
     /// A part of the hash of each id that has left, at a place that another part chooses. A later id may overwrite it,
     /// so a loop is missed if another id of its place leaves between all its turns.
     /// Empty until the first one leaves.

@@ -26,6 +26,7 @@ use super::lightest::LightRows;
 use super::logins::ClientPresence;
 use super::row_history::{Busiest, Recent, RowHistory, RowReading};
 use super::weight::{Contribution, Shares, Weight};
+use crate::services::hashed::KeyedHasher;
 use crate::services::names::{ClientKey, ConnectionFields};
 use crate::services::traffic::figures::histogram::plausible;
 use crate::services::traffic::figures::history::{Period, Sums, SumsHistory, may_cover};
@@ -57,7 +58,7 @@ pub(crate) enum RowState {
 pub(crate) struct ListedClients {
     /// One for each client that the list can hold.
     counters: Vec<ClientCounters>,
-    list: Mutex<HashMap<ClientKey, ListedClient>>,
+    list: Mutex<HashMap<ClientKey, ListedClient, KeyedHasher>>,
     unlisted_bytes: Shares,
     unlisted_messages: Shares,
     /// These three are locked after the list.
@@ -306,7 +307,7 @@ impl ListedClients {
     /// The client that leaves a full list for the sender of this turn, and the handicap of the new row.
     fn giving_way(
         &self,
-        list: &HashMap<ClientKey, ListedClient>,
+        list: &HashMap<ClientKey, ListedClient, KeyedHasher>,
         turn: &[Contribution<'_>; 2],
     ) -> Option<(ClientKey, Weight)> {
         let mut spare = lock(&self.spare);

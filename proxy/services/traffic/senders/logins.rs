@@ -6,11 +6,12 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::hash::{BuildHasher, Hash, Hasher, RandomState};
+use std::hash::{BuildHasher, Hash, Hasher};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
+use crate::services::hashed::KeyedHasher;
 use crate::services::names::{ClientKey, ConnectionFields, names};
 use crate::services::traffic::Note;
 use crate::services::traffic::figures::history::HOUR_PERIODS;
@@ -18,7 +19,7 @@ use crate::services::traffic::figures::history::HOUR_PERIODS;
 /// The logins of all clients and all users.
 #[derive(Debug, Default)]
 pub(crate) struct LoginTables {
-    hasher: RandomState,
+    hasher: KeyedHasher,
     pub(crate) users: LoginTable,
     pub(crate) clients: LoginTable,
 }

@@ -14,6 +14,7 @@ use super::clients::RowState;
 use super::row_history::{Busiest, Recent, RowHistory};
 use super::user_counters::{Counters, Counts, UserCounters};
 use super::weight::{Weight, lightest};
+use crate::services::hashed::KeyedHasher;
 use crate::services::traffic::figures::histogram::plausible;
 use crate::services::traffic::figures::history::{History, Period, may_cover};
 use crate::services::traffic::intake::sampler::RENEWAL;
@@ -39,7 +40,7 @@ pub(crate) struct ListedUsers {
     missed_at: u32,
 }
 
-type UserRows = HashMap<Box<str>, Box<ListedUser>>;
+type UserRows = HashMap<Box<str>, Box<ListedUser>, KeyedHasher>;
 
 #[derive(Debug)]
 struct ListedUser {

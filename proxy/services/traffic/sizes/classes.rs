@@ -8,7 +8,7 @@
 //! of detail. Refused messages have tables of their own, because anybody can make them as large as they like.
 
 use std::collections::{BTreeMap, HashMap};
-use std::hash::{BuildHasher, RandomState};
+use std::hash::BuildHasher;
 use std::sync::Arc;
 
 use gate::Meter;
@@ -16,6 +16,7 @@ use policy::VerdictKind;
 
 use super::class::{SizeClass, order};
 use super::shape::{has_name, shape, words};
+use crate::services::hashed::KeyedHasher;
 use crate::services::names::stable_hash;
 use crate::services::traffic::Note;
 use crate::services::traffic::intake::sampler::Novelty;
@@ -25,14 +26,14 @@ use crate::services::traffic::intake::sampler::Novelty;
 pub(crate) struct SizeClasses {
     /// By size band and detail, so that a flood of one kind displaces no other.
     tables: BTreeMap<(Band, Detail), ClassTable>,
-    hasher: RandomState,
+    hasher: KeyedHasher,
 }
 
 /// The classes of one band and one level of detail.
 #[derive(Debug, Default)]
 struct ClassTable {
     /// By a keyed hash.
-    classes: HashMap<u64, SizeClass>,
+    classes: HashMap<u64, SizeClass, KeyedHasher>,
     /// No class of the full table needs a lower limit. It only rises, so the table is rarely searched.
     lowest_limit: u64,
 }
@@ -113,7 +114,7 @@ impl Detail {
     }
 
     /// A hash of this detail of some messages; `None` if they lack it, or differ in it.
-    fn hash(self, class: &SizeClass, hasher: &RandomState) -> Option<u64> {
+    fn hash(self, class: &SizeClass, hasher: &KeyedHasher) -> Option<u64> {
         let note = &class.largest;
         // The default's text has no size. If it is lowered into a class, earlier messages must not hide those that still pass.
         let cuts_class = (1..with_room(note.size)).contains(&note.limit);
