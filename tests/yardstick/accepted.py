@@ -64,6 +64,12 @@ ACCEPTED = [
         "HiveMQ's client has the sizes only in the acknowledgement within its exception, and not in that exception's"
         " message.",
     ),
+    # Only a release that advertised its limit by default does better.
+    Difference(
+        {NO_REASON},
+        lambda case, way, _faults: case.library.name == "MQTT.js 5" and case.scenario in ACKNOWLEDGED and way != DIRECT,
+        "MQTT.js 5.18 reports only `Quota exceeded`, and names the sizes only if you set `--advertise-mqtt`.",
+    ),
     # sizegate refuses sooner than the broker does, and so its close arrives between two calls more often.
     Difference(
         {NO_REASON},

@@ -78,6 +78,8 @@ DEVICES = Library("devices", MQTT, "Python")
 LIBRARIES = [
     *(dataclasses.replace(it, is_older=is_older) for it in CURRENT for is_older in (False, True)),
     DEVICES,
+    # It has no driver, because its one scenario starts it as a script does.
+    Library("mosquitto_pub", MQTT, "C"),
     Library("Paho Java", MQTT, "Java"),
     Library("Paho Java 5", MQTT, "Java"),
     Library("HiveMQ 5", MQTT, "Java"),

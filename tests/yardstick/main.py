@@ -33,6 +33,7 @@ from scenarios import (
     job_during_a_shutdown,
 )
 from sites import LIMIT, RABBITMQ_FOR_MQTT, ROOT, Entrance, Site
+from surroundings import RACES, WITH_DEADLINES
 from verdicts import Results, failures, judge, needs_another_play
 
 PATHS = list(itertools.product([False, True], repeat=2))
@@ -106,8 +107,11 @@ def company(case: Case) -> int:
     if case.memory:
         # Other plays would count for its memory and its delays, and a storm overflows the broker's queue of new connections.
         return 1
-    if case.scenario in (*PLAYED_ALONE, device_awaits_each_acknowledgement):
+    if case.scenario in (*PLAYED_ALONE, *RACES, device_awaits_each_acknowledgement):
         return 1
+    if case.scenario in WITH_DEADLINES:
+        # All of them at once, with room for the column of a release.
+        return 3 * len(WITH_DEADLINES)
     if case.scenario in WITH_A_NAME_SERVER:
         # sizegate times its name server, which is a thread of this program.
         return 4

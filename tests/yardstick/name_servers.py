@@ -22,6 +22,8 @@ class NameServer:
         self.queries_to_lose = 0
         self.queries_to_fail = 0
         self.last_query = 0.0
+        self.look_ups = 0
+        """The queries for the broker's IPv4 address. Each look-up has one."""
         host = f"127.153.0.{next(hosts)}"
         self.configuration = folder / f"resolv-{host}.conf"
         self.configuration.write_text(f"nameserver {host}\nsearch a.test b.test c.test\noptions ndots:5\n")
@@ -47,6 +49,7 @@ class NameServer:
         """See RFC 1035 §4.1."""
         name, _, rest = query[HEADER_LEN:].partition(b"\0")
         exists = name == b"".join(bytes([len(label)]) + label for label in NAME.encode().split(b"."))
+        self.look_ups += exists and rest[1] == TYPE_A
         code, record = 0 if exists else NO_SUCH_NAME, b""
         if exists and self.queries_to_fail:
             self.queries_to_fail -= 1

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import ends
+import surroundings
 from forwarder import forwarded
 from groups import FLEET_LIMIT, simultaneous_senders
 from libraries import AMQP_091, DEVICES, MQTT, PATIENCE, Client
@@ -702,6 +703,14 @@ FIRST_NAME_DELAYS: dict[Callable[[Play], None], float] = {old_broker_still_runs:
 LOCAL, REMOTE, REMOTE_TLS = (False, False), (True, False), (True, True)
 # The long scenarios come first, so that the short ones run beside them.
 SCENARIOS = [
+    Scenario(surroundings.idle_minute, ["devices"], sends_large=False, paths=(LOCAL,)),
+    Scenario(surroundings.client_starts_after_its_broker, ["mosquitto_pub"], sends_large=False, paths=(LOCAL,)),
+    Scenario(surroundings.broker_restarts, ["devices"], sends_large=False, paths=(LOCAL,)),
+    Scenario(surroundings.address_refuses_a_third, ["devices"], sends_large=False, paths=(LOCAL,)),
+    Scenario(surroundings.link_is_silent, ["devices"], sends_large=False, paths=(LOCAL,)),
+    Scenario(surroundings.named_broker_is_away, ["devices"], sends_large=False, paths=(LOCAL,)),
+    Scenario(surroundings.host_changes_its_address, ["devices"], sends_large=False, paths=(REMOTE,)),
+    Scenario(surroundings.pool_logs_in_without_ids, ["devices"], sends_large=False, paths=(LOCAL,)),
     Scenario(idle, CLIENTS),
     Scenario(long_job, AMQP_CLIENTS, paths=(LOCAL,)),
     Scenario(late_readers, ["devices"], sends_large=False, paths=(LOCAL,)),
