@@ -68,6 +68,7 @@ CURRENT = [
     Library("aio-pika", AMQP_091, "Python"),
     Library("py-amqp", AMQP_091, "Python"),
     Library("kombu", AMQP_091, "Python"),
+    Library("plain kombu", AMQP_091, "Python"),
     Library("Celery", AMQP_091, "Python"),
     Library("amqplib", AMQP_091, "Node.js"),
     Library("php-amqplib", AMQP_091, "PHP"),

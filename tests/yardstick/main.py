@@ -48,16 +48,17 @@ def cases(*, all_paths: bool) -> Iterator[Case]:
     """The four cases of a scenario and a library take different paths."""
     for first, scenario in enumerate(SCENARIOS):
         libraries = [it for it in LIBRARIES if it.name in scenario.libraries]
-        sizes = [False, True] if scenario.sends_large else [False]
+        sizes = [False, True] if scenario.sends_large else [scenario.is_always_oversized]
         for number, (library, is_oversized) in enumerate(itertools.product(libraries, sizes)):
             paths = set(PATHS if all_paths else [PATHS[(first + number + number // 4) % 4]])
             if not scenario.sends_large:
                 paths.clear()
-            if not is_oversized:
+            if not is_oversized or scenario.is_always_oversized:
                 paths.update(scenario.paths)
             for path in sorted(paths):
                 broker = scenario.broker or library.broker
-                yield Case(scenario.play, library, broker, is_oversized, *path, scenario.flags, scenario.memory)
+                settings = scenario.flags, scenario.memory, scenario.limit
+                yield Case(scenario.play, library, broker, is_oversized, *path, *settings)
 
 
 def open_ways(site: Site, chosen: list[Case], programs: dict[str, Path]) -> dict[Case, dict[str, Entrance]]:
@@ -69,13 +70,15 @@ def open_ways(site: Site, chosen: list[Case], programs: dict[str, Path]) -> dict
         # So would a slow name server.
         broker = site.broker if case.scenario in (broker_pauses, backlog_under_a_rate, *WITH_A_NAME_SERVER) else shared_broker
         name_delay = FIRST_NAME_DELAYS.get(case.scenario, 0.0) if case.scenario in WITH_A_NAME_SERVER else None
-        ways[case] = {DIRECT: broker(case.broker, LIMIT)}
+        # Artemis has no limit, so one serves all cases.
+        ways[case] = {DIRECT: broker(case.broker, LIMIT if case.broker == "Artemis" else case.limit)}
         for way, program in programs.items():
             # The clients log in as guest, which these brokers permit from any host.
             is_guest_refused = case.broker.startswith("RabbitMQ") and case.broker != RABBITMQ_FOR_MQTT
             wanted = f"{case.flags} --all-clients-local".strip() if is_guest_refused else case.flags
             flags = wanted if way == BUILD else known_flags(program, wanted)
-            ways[case][way] = sizegate(program, broker(case.broker, None), flags, case.memory, name_delay=name_delay)
+            upstream = broker(case.broker, None)
+            ways[case][way] = sizegate(program, upstream, flags, case.memory, limit=case.limit, name_delay=name_delay)
     return ways
 
 

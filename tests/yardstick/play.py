@@ -50,6 +50,7 @@ class Case:
     """What sizegate gets besides its limit."""
     memory: int | None
     """sizegate's memory limit in MiB."""
+    limit: int = LIMIT
 
     def __str__(self) -> str:
         path = ("veth" if self.is_remote else "local") + (", TLS" if self.uses_tls else "")
@@ -151,7 +152,7 @@ class Play:
     def pipeline(self, client: Client, sizes: dict[str, int]) -> list[str]:
         """Sends messages without waiting between them, if the library can. Returns those reported as a success."""
         library, messages = self.case.library, [(f"<{name}>", size) for name, size in sizes.items()]
-        if library.language in ("Java", "Go") or library.name in ("aio-pika", "amqplib"):
+        if library.language in ("Python", "Java", "Go") or library.name == "amqplib":
             return [label(text) for text in client.call("pipeline", self.outbox, messages)]
         succeeded = []
         for text, size in messages:

@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
+import bursts
 import ends
 import surroundings
 from forwarder import forwarded
@@ -62,6 +63,9 @@ class Scenario:
     """sizegate's memory limit in MiB. Such scenarios are played alone."""
     broker: str | None = None
     """Replaces the usual broker of each library."""
+    limit: int = LIMIT
+    is_always_oversized: bool = False
+    """Whether the only case, without `sends_large`, has oversized messages of its own."""
 
 
 def end_with_a_large_message(play: Play, client: Client) -> None:
@@ -778,4 +782,15 @@ SCENARIOS = [
     Scenario(events_stay_in_a_shutdown, ["pika"], sends_large=False, paths=(REMOTE,), flags=LONG_DRAIN),
     Scenario(short_job_during_a_shutdown, ["paho"], sends_large=False, paths=(REMOTE,), flags=CLUSTER_DRAIN),
     Scenario(broker_returns, ["pika select", "pika asyncio"], sends_large=False, paths=(REMOTE,)),
+    *(
+        Scenario(
+            play,
+            [*SENDERS, "plain kombu"],
+            sends_large=False,
+            paths=(REMOTE,),
+            limit=bursts.BURST_LIMIT,
+            is_always_oversized=True,
+        )
+        for play in (bursts.refusals_in_a_row, bursts.refusals_in_a_row_with_confirms)
+    ),
 ]

@@ -1,8 +1,8 @@
 """The hosts, brokers and sizegates of the yardstick.
 
 The yardstick runs in network and PID namespaces of its own, as the broker's host. So any port is free, and every
-process ends with the yardstick. A second network namespace behind veth is the host of remote clients. A delay line
-joins the two hosts a second time, for distant clients, and another one for those with a broadband link.
+process ends with the yardstick. A second network namespace behind veth is the host of remote clients. Three delay
+lines also join the two hosts: for distant clients, for those with a broadband link, and for those in the same region.
 """
 
 import contextlib
@@ -30,6 +30,8 @@ ROUND_TRIP = 0.1
 """The seconds between these two addresses and back."""
 BROADBAND_BROKER_HOST, BROADBAND = "198.18.2.2", ["0.015", "2", "50e6"]
 """The broker behind a second delay line, which has a round trip of 15 ms and 50 Mbit/s."""
+REGIONAL_BROKER_HOST, REGIONAL = "198.18.3.2", ["0.02", "3", "inf"]
+"""The broker behind a third delay line, which has a round trip of 20 ms."""
 JAVA = ROOT / "tests/clients/java/run"
 RABBITMQ = ROOT / "tests/support/rabbitmq"
 RABBITMQ_FOR_MQTT = "RabbitMQ 4, MQTT"
@@ -53,6 +55,7 @@ class Entrance:
     """The program of a sizegate."""
     flags: str = ""
     """What that program gets besides its limit."""
+    limit: int = LIMIT
 
 
 class Site:
@@ -89,7 +92,7 @@ class Site:
         wait_for(lambda: os.readlink(f"/proc/{holder.pid}/ns/net") != os.readlink("/proc/self/ns/net"))
         namespaces = [f"/proc/{process}/ns/net" for process in (holder.pid, os.getpid())]
         subprocess.run([ROOT / "tests/support/cable", *namespaces], check=True)
-        for link in [str(ROUND_TRIP)], BROADBAND:
+        for link in [str(ROUND_TRIP)], BROADBAND, REGIONAL:
             command = [sys.executable, ROOT / "tests/support/delay_line.py", *namespaces, *link]
             line = subprocess.Popen(command, stdout=subprocess.PIPE)
             assert line.stdout and line.stdout.readline(), "the delay line has not started"
@@ -204,12 +207,21 @@ class Site:
         subprocess.run([RABBITMQ, *self.nodes[entrance.broker], "rabbitmqctl", *words], check=True, capture_output=True)
 
     def sizegate(
-        self, program: Path, broker: Entrance, further_flags: str, memory: int | None, *, name_delay: float | None
+        self,
+        program: Path,
+        broker: Entrance,
+        further_flags: str,
+        memory: int | None,
+        *,
+        limit: int,
+        name_delay: float | None,
     ) -> Entrance:
         """Starts a sizegate with nothing but a limit and these flags. With `name_delay`, it knows its broker by a name."""
         plain, tls = next(ports), next(ports)
         host, name_server = ("127.0.0.1", None) if name_delay is None else (NAME, NameServer(self.folder, name_delay))
-        entrance = Entrance(plain, tls, broker.plain, broker.broker_process, program=program, flags=further_flags)
+        entrance = Entrance(
+            plain, tls, broker.plain, broker.broker_process, program=program, flags=further_flags, limit=limit
+        )
         command, group = self.sizegate_command(entrance, f"{host}:{broker.plain}"), None
         if name_server:
             command = [*name_server.enter(), *command]
@@ -240,7 +252,7 @@ class Site:
     def sizegate_command(self, entrance: Entrance, upstream: str) -> list[str]:
         flags = (
             f"--listen tcp://0.0.0.0:{entrance.plain} --listen tls://0.0.0.0:{entrance.tls} --upstream {upstream}"
-            f" --tls-cert {self.certificate} --tls-key {self.key} --admin off --max-message-size {LIMIT}"
+            f" --tls-cert {self.certificate} --tls-key {self.key} --admin off --max-message-size {entrance.limit}"
         )
         return [str(entrance.program), *flags.split(), *entrance.flags.split()]
 

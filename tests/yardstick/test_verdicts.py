@@ -63,6 +63,11 @@ class Verdicts(unittest.TestCase):
     def test_the_constant_loss_at_the_limit_of_a_broker_excuses_no_further_one(self):
         self.assertEqual(outcome([{LOST: 2}], [{LOST: 1}] * 5, is_oversized=True), (5, ["lost (in no direct play)"]))
 
+    def test_a_direct_loss_after_one_burst_excuses_none_after_another(self):
+        direct = [{f"{LOST} after 1": 5}] * 5
+        expected = (5, ["lost after 5 (in no direct play)"])
+        self.assertEqual(outcome([{f"{LOST} after 5": 1}], direct, is_oversized=True), expected)
+
     def test_a_write_after_the_end_fails_only_beyond_the_direct_ones(self):
         direct = [{AFTER_THE_END: 1}] * 2
         self.assertEqual(outcome(direct, direct), (1, []))

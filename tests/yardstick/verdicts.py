@@ -42,7 +42,7 @@ def judge(case: Case, results: Results) -> tuple[list[str], list[Difference]]:
 
 def needs_another_play(case: Case, plays: list[Results]) -> bool:
     verdicts = [judge(case, results) for results in plays]
-    if any(shows_a_loss(worse) for worse, _ in verdicts):
+    if any(losses(worse) for worse, _ in verdicts):
         return len(plays) < PLAYS_AFTER_A_LOSS
     return len(plays) == 1 and bool(verdicts[0][0])
 
@@ -54,16 +54,18 @@ def failures(case: Case, plays: list[Results]) -> list[str]:
     found = set()
     for results, (worse, _) in zip(plays, verdicts, strict=True):
         found.update(it for it in worse if is_usually_worse or it.startswith(FINAL))
-        if shows_a_loss(worse) and not is_lost_directly_too(results, plays):
-            found.add(f"{LOST} (in no direct play)")
+        for loss in losses(worse):
+            if not is_lost_directly_too(loss, results, plays):
+                found.add(f"{loss} (in no direct play)")
     return sorted(found)
 
 
-def shows_a_loss(worse: list[str]) -> bool:
-    return any(it.startswith(LOST) for it in worse)
+def losses(worse: list[str]) -> set[str]:
+    """A scenario may count several losses apart, such as `lost after 5`."""
+    return {it.partition(" (")[0] for it in worse if it.startswith(LOST)}
 
 
-def is_lost_directly_too(results: Results, plays: list[Results]) -> bool:
+def is_lost_directly_too(loss: str, results: Results, plays: list[Results]) -> bool:
     """Over its own limit, a broker may lose the same messages in every play. That excuses no further loss."""
-    most = max(it[DIRECT].get(LOST, 0) for it in plays)
-    return most >= results[BUILD][LOST] or most > results[DIRECT].get(LOST, 0)
+    most = max(it[DIRECT].get(loss, 0) for it in plays)
+    return most >= results[BUILD][loss] or most > results[DIRECT].get(loss, 0)

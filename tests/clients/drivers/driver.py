@@ -72,6 +72,21 @@ class Driver:
     def send(self, address: str, text: str, size: int) -> None:
         self.publish(address, text.encode().ljust(size, b"x"))
 
+    def pipeline(self, address: str, messages: list[list]) -> list[str]:
+        """A blocking library waits for each answer, if it has asked for one."""
+        succeeded = []
+        for text, size in messages:
+            earlier_errors = len(self.errors)
+            try:
+                self.send(address, text, size)
+            except Exception as error:  # noqa: BLE001 - each error is something that the application sees
+                self.report(error)
+            if self.cut:
+                break
+            if len(self.errors) == earlier_errors:
+                succeeded.append(text)
+        return succeeded
+
     def receive(self, count: int, seconds: float) -> list[str]:
         starts: list[str] = []
         deadline = time.monotonic() + seconds

@@ -25,6 +25,10 @@ module.exports = (seen) => ({
             this.channel.sendToQueue(address, Buffer.from(text.padEnd(size, 'x')), { persistent: true }, (error) => {
                 resolve(error ? void seen.error(error) : text);
             });
+            // Only a channel with confirms calls back.
+            if (!this.acknowledged) {
+                resolve(text);
+            }
         });
         return (await Promise.all(messages.map(send))).filter(Boolean);
     },
