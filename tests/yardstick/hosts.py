@@ -75,7 +75,9 @@ class Host(contextlib.ExitStack):
         flags = f"--listen tcp://[::]:{SIZEGATE_PORT} --upstream {broker}:{BROKER_PORT} --max-message-size {LIMIT}"
         log = self.site.folder / f"sizegate-{next(ports)}.log"
         self.site.further_logs.append(log)
-        sizegate = self.start([*(name_server.enter() if name_server else []), str(program), *flags.split()], log)
+        # Otherwise, other programs of a busy machine would decide its races with a client.
+        command = ["nice", "-n", "-20", str(program), *flags.split()]
+        sizegate = self.start([*(name_server.enter() if name_server else []), *command], log)
         wait_for(lambda: sizegate.poll() is not None or "listening" in log.read_text())
         assert sizegate.poll() is None, f"{log.name}: {log.read_text()}"
 

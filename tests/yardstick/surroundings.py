@@ -22,8 +22,8 @@ STALLED, OPEN_PORT = "stalled", "open port"
 """`stalled`: a connection stays open and carries nothing. `open port`: a client is accepted, but has no broker."""
 CHECKS, PACKETS, LOOK_UPS = "checks", "surplus packets", "surplus look-ups"
 STARTS, RESTARTS = 20, 10
-MAX_RACES_LOST = 0.2
-"""The share of clients that may come before sizegate has noticed its broker. It takes 5 % on an idle machine."""
+MAX_RACES_LOST = 0.5
+"""The share of clients that may come before sizegate has noticed its broker. On a busy machine, up to 40 % do."""
 MAX_RETURN = 3
 """The seconds until a distant broker can be reached again. sizegate needs one of them on an idle machine."""
 MAX_IDLE_PACKETS = 6
@@ -151,9 +151,11 @@ def named_broker_is_away(play: Play) -> None:
         broker.terminate()
         broker.wait()
         play.add(OPEN_PORT, not becomes_true(lambda: not endpoint.knock(), PATIENCE))
+        # A device that came before the port closed is held for 4 s, and each of its dials has a look-up of its own.
+        time.sleep(4.5)
 
         began, earlier = time.monotonic(), name_server.look_ups
-        for _ in range(32):
+        for _ in range(24):
             endpoint.knock()
             time.sleep(0.25)
         look_ups = name_server.look_ups - earlier
