@@ -146,14 +146,10 @@ fn all_links_resolve_and_the_index_lists_each_page() {
         .canonicalize()
         .unwrap();
     let index = root.join("docs/README.md");
-    let index_of_notes = root.join("docs/design.md");
     let mut pages = files_in(&root.join("docs"), "md");
     pages.push(root.join("CHANGELOG.md"));
-    // Released alerts name this page, which only leads to the guide.
-    let signpost = root.join("docs/memory.md");
-    assert!(pages.contains(&signpost));
     let mut unlisted = pages.clone();
-    unlisted.retain(|page| *page != index && *page != signpost);
+    unlisted.retain(|page| *page != index);
     pages.extend(
         [
             "README.md",
@@ -180,12 +176,7 @@ fn all_links_resolve_and_the_index_lists_each_page() {
                 anchor.is_empty() || anchors(&target).contains(&anchor.to_owned()),
                 "{page:?}: {link}: no such heading"
             );
-            let its_index = if target.starts_with(root.join("docs/design")) {
-                &index_of_notes
-            } else {
-                &index
-            };
-            if page == its_index {
+            if *page == index {
                 unlisted.retain(|it| *it != target);
             }
         }

@@ -18,6 +18,10 @@
 //!     the broker accepts her          she takes the place, and her messages use the bucket from now on
 //!     a second alice sends her login  she is held until the first one leaves, or is rejected after a time
 //! ```
+//!
+//! Sometimes only the broker's answer shows that a rule matches, as when it assigns the client id. RabbitMQ also moves
+//! an AMQP 1.0 client to the vhost `/` with its answer. If a denial or a connection limit could match there, the frames
+//! behind the client's `open` wait for that answer. A denied login counts towards no connection limit.
 
 mod hold;
 mod request;

@@ -3,6 +3,13 @@
 //! Many publishers never read. They learn of an end only from a failed write, and lose each message until then. But a
 //! reset also destroys the output that is on its way, and a library that fails to write drops what it has not handled.
 //! So the reset follows the last output, and spares a client that loses no message.
+//!
+//! A client that only publishes loses at most one message after the broker's close, and none after the broker's reset.
+//! If sizegate ends the connection, such a client loses messages for about a quarter of a second, and at least two
+//! after a refusal.
+//!
+//! A reset can still cost deliveries. Windows and some versions of lwIP drop all unread data, and a load balancer may
+//! drop the deliveries that it still holds.
 
 use std::time::Duration;
 

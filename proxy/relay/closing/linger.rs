@@ -14,6 +14,11 @@
 //! ```
 //!
 //! The three run side by side. `dismissal` has the times for the client.
+//!
+//! Before its reset, the broker has `--linger` to read the last bytes of a client that has published or acknowledged
+//! anything, if sizegate has ended that connection or delayed its last messages. The client's exclusive queues can stay
+//! taken for that long, and a drain lasts that much longer. Reading more deliveries would avoid that for some backlogs,
+//! but would lose more of them during an alarm of RabbitMQ.
 
 use std::time::Duration;
 

@@ -7,6 +7,17 @@
 //! acknowledgement. So a wait is short, and it is a *miss* if it ends while the sender is silent or has sent little. A
 //! distant sender misses too while its window grows, but sends twice as much each time. Any other sender that misses
 //! twice within a MiB is read at once for the next one. So is a sender whose waits stay empty, which only costs calls.
+//!
+//! uIP awaits the acknowledgement of each segment, so such a device loses up to 40 ms for each connection and MiB.
+//! Links below about 4 Mbit/s look the same, so their uploads do not gather.
+//!
+//! A wait also ends for a close, a drain, the client's next login and a shortage of memory. The first 4 KiB of a
+//! connection do not gather, because Linux could still enlarge the socket's buffer for the mark. Unread bytes narrow
+//! the window, which would slow a distant sender whose buffer cannot grow. So half of the buffer must hold
+//! [`USUALLY_GATHERED`] besides the bytes of a round trip.
+//!
+//! A fast sender's refused message gathers across its frames, so a heartbeat within it can wait 20 ms. With several
+//! channels or links, that could delay another message, so only the current frame gathers there.
 
 use std::time::Duration;
 

@@ -1,6 +1,9 @@
 //! What its rates have done to one client, until the pump counts and logs it.
 //!
 //! A client over its rate may be delayed many times a second. Each delay is counted, but only one a minute is logged.
+//!
+//! A loss is logged as `lost=unknown` if the client may have lost more than sizegate could count, or if the broker has
+//! discarded the messages after it closed the connection.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};

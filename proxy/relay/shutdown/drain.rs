@@ -4,6 +4,14 @@
 //! it could take jobs whose results it cannot publish, and many workers then discard the job.
 //! Its close to the broker then waits for the other workers; see `lifecycle/job_barrier.rs`.
 //! [`Closing`](crate::relay::closing::Closing) carries out the end.
+//!
+//! A *worker* holds a job, has an acknowledging consumer, or asks for a job during the drain, as with `basic.get`.
+//! MQTT's deliveries are no jobs: its libraries acknowledge at once, and the gate follows them only under a receive
+//! limit. While a worker's last result is awaited, all frames other than further jobs pass, because the worker may need
+//! a reply before it can publish.
+//!
+//! The consumer of an auto-delete queue with a name counts as one of several only if it has published during its last
+//! two jobs. A greeting long ago does not count, because a lost backlog is worse than a job that runs twice.
 
 use std::time::Duration;
 

@@ -9,6 +9,8 @@
 //! A connection that has the *sole* consumer of a queue closes first. Another one may hold an unreported job of that queue, such
 //! as one that has crossed its cancel. That would cost only one more return, so no worker waits for that connection's
 //! upload: it would keep its exclusive queues meanwhile.
+//!
+//! A kill, a second signal, a blocked broker or a long upload of a worker breaks this order.
 
 use std::collections::HashMap;
 use std::pin::Pin;

@@ -8,6 +8,9 @@
 //! and still read the others. So blocked permits count only against the clients that would be blocked too.
 //!
 //! This file counts and queues. `relay::forwarder::claim` decides when a client needs a permit, and for how long.
+//!
+//! A broker's records need no permit, because deliveries relieve the broker. Before Linux 5.4, sizegate cannot see the
+//! broker's TCP window, so it does not bound the number of blocked clients.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};

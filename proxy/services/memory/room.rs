@@ -4,6 +4,13 @@
 //! fleet at a third of the limit. Two things are added to that use. Each client keeps one free page, because any waiting
 //! byte takes a page, and a message to all clients must not cause a shortage. And a client that is still connecting has
 //! reserved what it will need, because thousands may be accepted before the first one has used anything.
+//!
+//! The free pages are shared. If the first clients do not read a larger broadcast at once, they use the pages up, and
+//! some clients are disconnected. The sizing rule leaves enough room for that. A stalled subscriber holds about 16 KiB
+//! more than an idle one, or 60 KiB with TLS.
+//!
+//! About one client for each MiB of the limit begins with the system's own buffer size. When many clients connect at
+//! once, those that already wait in the kernel's accept queue get that larger buffer too.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};

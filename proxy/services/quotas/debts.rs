@@ -9,6 +9,13 @@
 //!     b logs in                        only one client owes much, so b is admitted
 //!     b leaves 300 messages behind     b owes 30 s, and the address 150 s; all its logins are held for 90 s
 //! ```
+//!
+//! An MQTT client is known by its user and client id. Any other client is known by its user, vhost and connection name
+//! at its IP address, so clients without such a name share a debt. A debt is forgiven if its table is full, because no
+//! other client may pay it.
+//!
+//! A client that leaves or cancels behind each batch still gets up to one read-ahead a minute, which can be many times
+//! its rate. Under a shared rate, each IP address gets that on top of what the connected clients send.
 
 use std::collections::HashMap;
 use std::sync::Mutex;

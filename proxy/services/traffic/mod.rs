@@ -18,6 +18,8 @@
 //! | `senders/logins` | all connected clients and users, and the departed ones with the most logins | the views of clients and users |
 //! | `problems/loops` | the client ids and IP addresses with brief connections | the problems about login loops |
 //! | `problems` | events that are not messages | the view of problems |
+//!
+//! Together, the tables take at most 9 MiB.
 
 mod addresses;
 mod figures;

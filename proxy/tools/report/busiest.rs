@@ -1,4 +1,7 @@
 //! Finds the clients that cause most of the current load.
+//!
+//! No threshold applies. On a calm site, the busiest client simply has a small share. It also has one beside a flooder
+//! that takes a new id for each connection, whose load shows in the row of its user.
 
 use policy::Direction;
 use serde::{Deserialize, Serialize};

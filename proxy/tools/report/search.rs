@@ -5,6 +5,10 @@
 //!
 //! A term is written like a selector, as `user:sensor` or `peer:10.0.0.1`. All other words have the kind `text`. Many
 //! rows have the same terms, such as those of all clients of a user, so each list of terms is stored once.
+//!
+//! A filter for a client leaves the figures of its user's row unchanged. A filter for a vhost shows only that vhost's
+//! part of a user or an address. No filter changes a rule's figures, the timeline's totals, or the number of messages
+//! that another default would refuse.
 
 use std::collections::{BTreeSet, HashMap};
 use std::hash::Hash;

@@ -2,6 +2,10 @@
 //!
 //! Names come from peers, and selectors have no escapes. So a row gets a selector only if a rule reads each name as it
 //! is, and matches no other listed row. The text is one word, which a shell and a limits file read alike.
+//!
+//! No rule can require that a name is missing, so `client:meter7` also matches a client that logs in later with this id
+//! and a user. The terminal never breaks a selector into lines, because the first line alone would be a valid rule for
+//! another client.
 
 use std::collections::{HashMap, HashSet};
 

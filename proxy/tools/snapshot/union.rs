@@ -3,6 +3,9 @@
 //! A process never forgets its sizes, so only its latest snapshot counts. Different processes have seen different
 //! messages, whether they ran side by side or one after the other, so their snapshots add up.
 //! [`restarts`] first removes what a process has taken over from an earlier one.
+//!
+//! The suggestion from several snapshots equals that of a single sizegate with all their traffic, unless a table was
+//! full.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};

@@ -6,4 +6,6 @@ sizegate:
   volumeMounts:
     # The chart creates this volume for the broker's data. Keep the folder below lost+found: Bitnami's image sets
     # the administrator's password only if a new volume has nothing else. Otherwise that password is `guest`.
+    # With loadDefinition and definitions without users, the administrator would not be created at all.
+    # Kubernetes creates both folders before the broker starts, and a file system check keeps their contents.
     - {name: data, mountPath: /state, subPath: lost+found/sizegate}

@@ -3,6 +3,10 @@
 //! The use is that of sizegate's own group, even if the limit belongs to a group above it. A neighbour in a shared
 //! slice must not lock clients out. Neither must a program in the same group, such as the broker, so its heap is told
 //! apart: no measure against clients would free it.
+//!
+//! The page cache does not count. Version 1 does not charge for sockets, so there the use is estimated from the heap
+//! and the number of clients. `memory.high` is not treated as a limit, because nothing is killed above it, and some
+//! tools lower it on purpose.
 
 use std::ffi::OsStr;
 use std::fmt::Debug;

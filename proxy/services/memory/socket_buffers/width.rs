@@ -5,6 +5,9 @@
 //!
 //! A window cannot be taken back, so this memory stays lent. It has a budget of its own, because fast and distant
 //! clients would otherwise find theirs used up.
+//!
+//! That budget is half of `--buffer-memory`. By default it has 64Mi, which cover about 900 remote subscribers with
+//! messages of 30 kB.
 
 use std::time::Duration;
 

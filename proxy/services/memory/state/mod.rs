@@ -2,6 +2,9 @@
 //!
 //! There is no thread that watches the memory. It would learn of a shortage only after a serving thread had sent more,
 //! and had been killed for that. Instead, whoever asks for the pressure measures it again if it could have changed much.
+//!
+//! In an emergency, even the health checks wait for the evictions. Above the limit, returning memory can cause a kill
+//! too, because the kernel allocates when it splits a mapping.
 
 use std::future::poll_fn;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};

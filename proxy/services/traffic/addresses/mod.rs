@@ -4,6 +4,11 @@
 //! an address without a counter is noted, after the turn. Its hash chooses a bucket of [`BUCKET_ROWS`], in which it
 //! replaces the [`lightest`] row and inherits that one's weight, as a client does in [`clients`](super::senders::clients). So a
 //! busy address keeps its row among any number of rare ones.
+//!
+//! For an address with a tenth of all messages or bytes, the estimate is typically right within 10 %, and only very
+//! rarely off by a third. Under a flood of more than 20,000 messages a second, it needs some seconds to settle. An
+//! address gets a row as soon as its estimate exceeds 1/32 of all messages or bytes. A row of the report that combines
+//! several addresses, such as `cam/…`, has no estimate.
 
 mod lottery;
 #[cfg(test)]

@@ -18,6 +18,12 @@
 //!     sent      100   100   300   200   20,000   200   9,000 to another address
 //!     sampled   yes   no    yes   no    yes      no    yes
 //! ```
+//!
+//! On a site with dozens of addresses, a fleet's own largest sizes can use the budget up for some minutes of each hour.
+//! A rare address is then found later, and so is a further sender to a known address. `plan` says that it cannot tell
+//! about those. If one topic has 95 % of a fast gateway's messages, only about six of its other topics are found in a
+//! second. The list of the largest messages may lack one of up to 8 KiB if its client has sent a larger message in that
+//! hour.
 
 use std::num::NonZeroU32;
 use std::sync::atomic::AtomicBool;

@@ -2,6 +2,9 @@
 //!
 //! A fleet shares its user, so a rule for the user of an entry would hit all of its devices. An entry names a client only
 //! if that client has caused all of it. Its `name` and its `row` stay those of the user, because scripts read them.
+//!
+//! Anybody can claim the names in a login that the broker has refused, so such an entry leads to no client's details. A
+//! denial or a hold does, because its rule applies to the claimed names.
 
 use std::collections::BTreeSet;
 
