@@ -77,8 +77,11 @@ pub(crate) fn certificate(error: &CertificateError) -> String {
 fn incompatible(error: &PeerIncompatible) -> String {
     use PeerIncompatible as E;
     let need = match error {
+        E::NoKxGroupsInCommon => {
+            "no common key exchange: it needs ECDHE with X25519, P-256 or P-384, and --tls-curves \
+             must not exclude that curve"
+        }
         E::NoCipherSuitesInCommon
-        | E::NoKxGroupsInCommon
         | E::NamedGroupsExtensionRequired
         | E::EcPointsExtensionRequired => {
             "no common cipher: it needs ECDHE (X25519, P-256, P-384) with AES-GCM or ChaCha20 for \

@@ -53,7 +53,7 @@ impl Issuer {
         let (signer, algorithm) = ALGORITHMS
             .into_iter()
             .find_map(|(scheme, algorithm)| Some((pair.key.choose_scheme(&[scheme])?, algorithm)))
-            .ok_or_else(|| unsuitable("its key cannot sign certificates; use ECDSA P-256"))?;
+            .ok_or_else(|| unsuitable("its key cannot sign certificates; use ECDSA P-384"))?;
 
         let intermediates = pair.cert.iter().filter(|der| {
             !ParsedCertificate::from_der(der).is_ok_and(|parsed| parsed.is_self_signed())

@@ -11,6 +11,7 @@ mod ca_file;
 mod caveat;
 mod chain;
 mod client;
+mod curves;
 mod error;
 mod explain;
 mod identity;
@@ -33,6 +34,7 @@ mod x509;
 
 pub use caveat::Caveat;
 pub use client::{BrokerTls, BrokerTlsFiles};
+pub use curves::{Curves, UnknownCurve};
 pub use error::TlsFileError;
 pub use explain::explain;
 pub use identity::IdentityPaths;

@@ -3,7 +3,7 @@
 use std::sync::{Arc, LazyLock};
 
 use aws_lc_rs::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
-use aws_lc_rs::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair};
+use aws_lc_rs::signature::{ECDSA_P384_SHA384_ASN1_SIGNING, EcdsaKeyPair};
 use rustls::crypto::aws_lc_rs::{Ticketer, default_provider};
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
 use rustls::pki_types::{PrivateKeyDer, SignatureVerificationAlgorithm};
@@ -13,11 +13,21 @@ use rustls::version::{TLS12, TLS13};
 use rustls::{CertificateError, SupportedProtocolVersion};
 
 use crate::MinVersion;
+use crate::curves::Curves;
 use crate::x509::{ParsedCertificate, Signed, algorithm_and_bits};
 
 /// The provider for rustls.
 pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(default_provider())
+}
+
+/// The provider with only these key exchanges.
+pub(crate) fn provider_with(curves: &Curves) -> Arc<CryptoProvider> {
+    let mut provider = default_provider();
+    provider
+        .kx_groups
+        .retain(|group| curves.contains(group.name()));
+    Arc::new(provider)
 }
 
 /// The provider's algorithms for verifying signatures.
@@ -103,9 +113,9 @@ pub(crate) fn ticketer() -> Option<Arc<dyn ProducesTickets>> {
     Ticketer::new().ok()
 }
 
-/// A new key for ECDSA with P-256, which signs quickly and which all brokers accept.
+/// A new key for ECDSA with P-384, because rustls regards the smaller curves as weakened.
 pub(crate) fn generate_key() -> Option<Arc<dyn SigningKey>> {
-    let pair = EcdsaKeyPair::generate(&ECDSA_P256_SHA256_ASN1_SIGNING).ok()?;
+    let pair = EcdsaKeyPair::generate(&ECDSA_P384_SHA384_ASN1_SIGNING).ok()?;
     let key = PrivateKeyDer::Pkcs8(pair.to_pkcs8v1().ok()?.as_ref().to_vec().into());
     provider().key_provider.load_private_key(key).ok()
 }
@@ -140,6 +150,12 @@ static FROM_TLS13: [&SupportedProtocolVersion; 1] = [&TLS13];
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_generated_key_has_the_curve_p384() {
+        let scheme = rustls::SignatureScheme::ECDSA_NISTP384_SHA384;
+        assert!(generate_key().unwrap().choose_scheme(&[scheme]).is_some());
+    }
 
     #[test]
     fn a_fingerprint_depends_on_contents_and_boundaries() {

@@ -12,11 +12,12 @@ use rustls::sign::SingleCertAndKey;
 
 use crate::ca_file::CaFile;
 use crate::caveat::{Caveat, has_old_root, has_version_1};
+use crate::curves::Curves;
 use crate::error::TlsFileError;
 use crate::identity::{IdentityFiles, IdentityPaths};
 use crate::lifetime::{CertificateRole, Lifetime};
 use crate::pem_file::{FileState, PemFile};
-use crate::provider::{provider, ticketer, versions};
+use crate::provider::{provider, provider_with, ticketer, versions};
 use crate::purpose::Purpose;
 use crate::reload::{ConfigSource, LastChange, Reload, ReloadableConfig};
 use crate::revocation::RevocationLists;
@@ -37,6 +38,8 @@ pub struct ListenerTlsFiles {
     pub client_crl: Option<PathBuf>,
     /// The oldest TLS version that clients may use.
     pub min_version: MinVersion,
+    /// The key exchanges that clients may use; none permits those of rustls.
+    pub curves: Option<Curves>,
     /// The largest record that is sent, with its header and encryption; from 64 to 16,384 bytes.
     pub max_record: Option<usize>,
     /// Whether clients can resume their sessions.
@@ -52,6 +55,7 @@ impl ListenerTlsFiles {
             client_auth: ClientAuth::Required,
             client_crl: None,
             min_version: MinVersion::default(),
+            curves: None,
             max_record: None,
             tickets: Tickets::Sent,
         }
@@ -190,9 +194,11 @@ impl ConfigSource for ListenerSource {
         });
         let mut caveats = Vec::from_iter(has_no_name.then_some(Caveat::NoAlternativeName));
 
-        let builder = ServerConfig::builder_with_provider(provider())
-            .with_protocol_versions(versions(self.files.min_version))
-            .expect("the provider has cipher suites for each version");
+        let curves = self.files.curves.as_ref();
+        let builder =
+            ServerConfig::builder_with_provider(curves.map_or_else(provider, provider_with))
+                .with_protocol_versions(versions(self.files.min_version))
+                .expect("the provider has cipher suites for each version");
 
         let mut cas = None;
         let mut lists = Vec::new();

@@ -18,6 +18,7 @@ spec:
   renewBefore: 720h
   privateKey:
     algorithm: ECDSA
+    size: 384
     rotationPolicy: Always
   issuerRef:
     name: mosquitto-ca

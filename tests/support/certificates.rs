@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rustls::crypto::aws_lc_rs::default_provider;
+use rustls::crypto::{CryptoProvider, SupportedKxGroup};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
@@ -107,6 +108,8 @@ pub struct AsClient {
     pub identity: Option<[String; 2]>,
     /// The versions that it supports.
     pub versions: &'static [&'static SupportedProtocolVersion],
+    /// The key exchanges that it offers. It sends a key share for the first.
+    pub curves: Vec<&'static dyn SupportedKxGroup>,
 }
 
 impl AsClient {
@@ -116,6 +119,7 @@ impl AsClient {
             trust: certificates.file("ca.crt"),
             identity: None,
             versions: BOTH_VERSIONS,
+            curves: default_provider().kx_groups,
         }
     }
 
@@ -135,9 +139,19 @@ impl AsClient {
         self
     }
 
+    /// This client with only these key exchanges.
+    pub fn offering(mut self, curves: &[&'static dyn SupportedKxGroup]) -> Self {
+        self.curves = curves.to_vec();
+        self
+    }
+
     /// The configuration for rustls.
     pub fn config(&self) -> Arc<ClientConfig> {
-        let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()))
+        let provider = CryptoProvider {
+            kx_groups: self.curves.clone(),
+            ..default_provider()
+        };
+        let builder = ClientConfig::builder_with_provider(Arc::new(provider))
             .with_protocol_versions(self.versions)
             .unwrap()
             .with_root_certificates(roots(&self.trust));

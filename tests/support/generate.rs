@@ -26,7 +26,7 @@ impl Authority {
         within(&mut params, Valid::Now);
         Ok(Self(CertifiedIssuer::self_signed(
             params,
-            KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?,
+            KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384)?,
         )?))
     }
 
@@ -62,7 +62,7 @@ impl Authority {
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.use_authority_key_identifier_extension = true;
         within(&mut params, valid);
-        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384)?;
         Ok(Issued {
             cert: params.signed_by(&key, &self.0)?.pem(),
             key: key.serialize_pem(),

@@ -74,7 +74,7 @@ class Site:
         self.on_client_host = self.create_hosts()
 
     def create_certificates(self) -> None:
-        request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2"
+        request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-384 -nodes -days 2"
         names = f"subjectAltName=DNS:localhost,IP:127.0.0.1,IP:{BROKER_HOST},IP:{DISTANT_BROKER_HOST}"
         names += f",IP:{BROADBAND_BROKER_HOST}"
         self.run(f"{request} -subj /CN=ca -keyout ca.key -out ca.crt -addext keyUsage=keyCertSign")

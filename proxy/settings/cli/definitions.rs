@@ -81,6 +81,7 @@ pub(crate) const HELP: &str = "--help";
 pub(crate) const ON_BROKER_DOWN: &str = "--on-broker-down";
 pub(crate) const ON_OVERSIZE_FOR: &str = "--on-oversize-for";
 pub(crate) const TLS_CLIENT_AUTH: &str = "--tls-client-auth";
+pub(crate) const TLS_CURVES: &str = "--tls-curves";
 
 /// All flags in the order of the help.
 pub(crate) static DEFINITIONS: LazyLock<Vec<Definition>> = LazyLock::new(|| {

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use argh::{ArgsInfo, FromArgs};
-use certs::{ClientAuth, MinVersion};
+use certs::{ClientAuth, Curves, MinVersion};
 use gate::protocols::amqp10::Presettled;
 use gate::protocols::mqtt::MessageSize;
 use gate::protocols::{OnUnknown, ProtocolChoice};
@@ -246,6 +246,11 @@ declare_flags! {
     /// the oldest TLS version that clients may use [default: 1.2]
     #[argh(option, arg_name = "1.2|1.3", default = "MinVersion::Tls12", from_str_fn(values::tls_min_version))]
     tls_min_version: MinVersion,
+
+    /// the key exchanges that clients may use, such as X25519MLKEM768,X25519; by default also P-384 and P-256.
+    /// Once for each listener, and once for all others
+    #[argh(option, arg_name = "[ADDR:PORT=]LIST", from_str_fn(values::tls_curves))]
+    tls_curves: Option<Curves>,
 
     /// the largest TLS record that is sent to clients, for devices with small buffers
     #[argh(option, arg_name = "SIZE", from_str_fn(values::record_size))]

@@ -35,7 +35,9 @@ pub(crate) use advice::meant;
 pub(crate) use argv::MAX_FAULTS;
 pub(crate) use argv::TypedFlag;
 pub(crate) use definitions::{Flag, flags, in_effect, typed_flags};
-pub(crate) use definitions::{ON_BROKER_DOWN, ON_OVERSIZE_FOR, TLS_CLIENT_AUTH, quoted};
+pub(crate) use definitions::{
+    ON_BROKER_DOWN, ON_OVERSIZE_FOR, TLS_CLIENT_AUTH, TLS_CURVES, quoted,
+};
 pub(crate) use flags::Flags;
 pub(crate) use guesses::unknown_command;
 pub(crate) use keywords::{is_keyword, usual_selectors};

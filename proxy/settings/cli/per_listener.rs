@@ -5,11 +5,11 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use certs::ClientAuth;
+use certs::{ClientAuth, Curves};
 
 use super::addresses::{is_tls_url, split_listener};
 use super::definitions::definition;
-use super::{CommandLine, Flags, ForListener, TLS_CLIENT_AUTH, TypedFlag};
+use super::{CommandLine, Flags, ForListener, TLS_CLIENT_AUTH, TLS_CURVES, TypedFlag};
 
 /// The value of a flag for one listener. In a repeatable flag, each item keeps its prefix as a [`ForListener`] instead.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,6 +27,7 @@ pub(crate) struct ListenerTlsFlags {
     pub(crate) key: Option<PathBuf>,
     pub(crate) client_ca: Option<PathBuf>,
     pub(crate) client_auth: ClientAuth,
+    pub(crate) curves: Option<Curves>,
 }
 
 impl TypedFlag {
@@ -62,7 +63,15 @@ impl CommandLine {
             key: source("--tls-key").tls_key.clone(),
             client_ca: client_cas.next().cloned(),
             client_auth: source(TLS_CLIENT_AUTH).tls_client_auth,
+            curves: source(TLS_CURVES).tls_curves.clone(),
         }
+    }
+
+    /// Each list of `--tls-curves`, with or without a prefix.
+    pub(crate) fn curve_lists(&self) -> impl Iterator<Item = &Curves> {
+        let prefixed = self.per_listener.iter().map(|it| &it.parsed);
+        let all = [&self.flags].into_iter().chain(prefixed);
+        all.filter_map(|flags| flags.tls_curves.as_ref())
     }
 
     /// Whether clients with and without a certificate may share a listener.

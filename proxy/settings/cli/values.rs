@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use certs::{ClientAuth, MinVersion};
+use certs::{ClientAuth, Curves, MinVersion, UnknownCurve};
 use gate::protocols::amqp10::Presettled;
 use gate::protocols::mqtt::MessageSize;
 use gate::protocols::{OnUnknown, ProtocolChoice};
@@ -148,6 +148,12 @@ pub(super) fn record_size(value: &str) -> Result<usize, String> {
         size @ 64..=16_384 => Ok(size as usize),
         _ => Err("expected a size from 64 to 16Ki, such as 512".to_owned()),
     }
+}
+
+pub(super) fn tls_curves(value: &str) -> Result<Curves, String> {
+    value
+        .parse()
+        .map_err(|error: UnknownCurve| error.to_string())
 }
 
 pub(super) fn proxies(value: &str) -> Result<ForListener<IpNet>, String> {

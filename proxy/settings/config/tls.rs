@@ -8,13 +8,15 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use certs::{
-    BrokerTls, BrokerTlsFiles, Caveat, ClientAuth, IdentityPaths, ListenerTls, ListenerTlsFiles,
-    MinVersion, Tickets, TlsFileError, TrustedCas,
+    BrokerTls, BrokerTlsFiles, Caveat, ClientAuth, Curves, IdentityPaths, ListenerTls,
+    ListenerTlsFiles, MinVersion, Tickets, TlsFileError, TrustedCas,
 };
 use tokio_rustls::rustls::pki_types::ServerName;
 
 use super::{ListenerConfig, Problem, Warning};
-use crate::settings::cli::{CommandLine, Flags, ForListener, ListenerTlsFlags, TLS_CLIENT_AUTH};
+use crate::settings::cli::{
+    CommandLine, Flags, ForListener, ListenerTlsFlags, TLS_CLIENT_AUTH, TLS_CURVES,
+};
 
 /// TLS with the broker.
 #[derive(Clone, Debug)]
@@ -97,8 +99,19 @@ pub(super) fn warnings(
         warnings.push(Warning::effect("--tls-client-auth required", hint).certain());
     }
 
+    warnings.extend(line.curve_lists().filter_map(misleading_order));
     warnings.extend(distrusted(flags, listeners, upstream));
     warnings
+}
+
+/// In other servers, the order of such a list is a preference.
+fn misleading_order(curves: &Curves) -> Option<Warning> {
+    let [preferred, earlier] = curves.overtaking()?;
+    let hint = format!(
+        "the order has no effect, so a client that offers {earlier} and {preferred} gets {preferred}; \
+         remove {preferred}, or write it first"
+    );
+    Some(Warning::effect(&format!("{TLS_CURVES} {curves}"), &hint))
 }
 
 /// Warnings about the entries of CA files that sign nothing. Only `--check` lists a whole fleet.
@@ -160,6 +173,7 @@ fn load_clients(line: &CommandLine, listeners: &mut [ListenerConfig], problems: 
             client_auth: wanted.client_auth,
             client_crl: client_ca.and(flags.tls_client_crl.clone()),
             min_version: flags.tls_min_version,
+            curves: wanted.curves.clone(),
             max_record: flags.tls_max_record,
             tickets,
         };

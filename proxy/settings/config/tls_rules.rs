@@ -7,7 +7,7 @@ use tokio_rustls::rustls::pki_types::ServerName;
 
 use super::Problem;
 use super::tls::{ISSUER, ISSUER_KEY};
-use crate::settings::cli::{CommandLine, TLS_CLIENT_AUTH, server_name};
+use crate::settings::cli::{CommandLine, TLS_CLIENT_AUTH, TLS_CURVES, server_name};
 
 /// Violations of the rules between TLS flags.
 pub(super) fn violations(line: &CommandLine) -> Vec<Problem> {
@@ -33,6 +33,7 @@ pub(super) fn violations(line: &CommandLine) -> Vec<Problem> {
     ]
     .map(text);
     let max_record = flags.tls_max_record.map(|size| size.to_string());
+    let curves = flags.tls_curves.as_ref().map(ToString::to_string);
 
     // The flags that others require, unless they are present.
     let missing = |flag, is_present: bool| (!is_present).then_some(flag);
@@ -48,6 +49,7 @@ pub(super) fn violations(line: &CommandLine) -> Vec<Problem> {
         ("--tls-key", key, missing("--tls-cert", cert.is_some())),
         ("--tls-client-ca", ca, no_tls),
         ("--tls-min-version", min_version, no_tls),
+        (TLS_CURVES, curves.as_deref(), no_tls),
         ("--tls-max-record", max_record.as_deref(), no_tls),
         ("--tls-client-crl", crl, no_ca),
         (TLS_CLIENT_AUTH, client_auth, no_ca),
@@ -69,6 +71,7 @@ pub(super) fn violations(line: &CommandLine) -> Vec<Problem> {
 
     needs
         .chain(tls_listeners(line))
+        .chain(curves_without_tls12(line))
         .chain(unchecked_listeners(line))
         .chain(listeners_without_scheme(line))
         .chain(unnamed_brokers(line))
@@ -105,6 +108,15 @@ fn tls_listeners(line: &CommandLine) -> Option<Problem> {
     });
     let expected = "--tls-cert and --tls-key as well";
     Some(Problem::new("--listen", lacking?, expected))
+}
+
+/// A list without a curve for TLS 1.2 would reject clients that `--tls-min-version` permits.
+fn curves_without_tls12(line: &CommandLine) -> impl Iterator<Item = Problem> {
+    let permits_tls12 = line.flags.tls_min_version == MinVersion::Tls12;
+    let expected = "also P-384, X25519 or P-256 for clients with TLS 1.2, or --tls-min-version 1.3";
+    line.curve_lists()
+        .filter(move |curves| permits_tls12 && !curves.serve_tls12())
+        .map(move |curves| Problem::new(TLS_CURVES, curves, expected))
 }
 
 /// A listener without a CA asks for no certificate, whatever its own `--tls-client-auth` promises.

@@ -73,6 +73,10 @@ fn each_problem_of_the_tls_flags_is_one_line() {
             ],
         ),
         (
+            &["--tls-curves", "X25519"],
+            vec![as_well("--tls-curves", "X25519", "--tls-cert")],
+        ),
+        (
             &["--upstream-tls-ca", "@ca.crt", "--upstream-tls-name", "a.example", "--upstream-tls-cert", "@ca.crt"],
             vec![
                 as_well("--upstream-tls-cert", "@ca.crt", "--upstream-tls-key"),
