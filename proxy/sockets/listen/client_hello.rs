@@ -12,14 +12,18 @@ use certs::ENCRYPTION;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::LazyConfigAcceptor;
-use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::server::{Accepted, Acceptor};
+use tokio_rustls::rustls::{NamedGroup, ServerConfig};
+
+use super::old_go::avoid_ticket_in_retry;
 
 /// What a client needs from its server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Device {
     /// The largest record that it accepts, in bytes.
     max_record: Option<usize>,
+    /// The length of the binder of its first ticket for TLS 1.3.
+    binder_len: Option<usize>,
     library: TlsLibrary,
 }
 
@@ -33,24 +37,33 @@ enum TlsLibrary {
     /// It fails if the header of a handshake message is split over two records. Some builds also fail on a ticket
     /// of TLS 1.3 whose nonce has more than 8 bytes, and that of rustls has 32.
     WolfSsl,
+    /// Go up to 1.20 with a session cache. Some of these versions fail if they offer a ticket after a HelloRetryRequest.
+    OldGo,
     Other,
 }
 
 impl Device {
-    /// Adapts the listener's configuration to the client. Returns the most bytes of data in a record, if rustls cannot
-    /// be given that limit: it would also split its part of the handshake, at any byte.
-    pub(super) fn adapt(self, config: &mut Arc<ServerConfig>) -> Option<usize> {
+    /// Adapts the listener's configuration to the client, which offers these curves. Returns the most bytes of data in
+    /// a record, if rustls cannot be given that limit: it would also split its part of the handshake, at any byte.
+    pub(super) fn adapt(
+        self,
+        config: &mut Arc<ServerConfig>,
+        curves: &[NamedGroup],
+    ) -> Option<usize> {
         let requested = self.max_record.map(|it| it - ENCRYPTION);
         let smallest = requested.into_iter().chain(config.max_fragment_size).min();
         let (for_all, after_handshake) = match self.library {
             TlsLibrary::MbedTls | TlsLibrary::WolfSsl => (None, smallest),
-            TlsLibrary::Other => (smallest, None),
+            TlsLibrary::OldGo | TlsLibrary::Other => (smallest, None),
         };
         if config.max_fragment_size != for_all {
             Arc::make_mut(config).max_fragment_size = for_all;
         }
         if self.library == TlsLibrary::WolfSsl {
             Arc::make_mut(config).send_tls13_tickets = 0;
+        }
+        if self.library == TlsLibrary::OldGo {
+            avoid_ticket_in_retry(config, curves, self.binder_len);
         }
         after_handshake.map(|it| it.saturating_sub(RECORD_HEADER))
     }
@@ -60,6 +73,7 @@ impl Device {
         let hello = join_records(records);
         let mut rest = extensions(&hello).unwrap_or_default();
         let (mut sizes, mut kinds) = (Vec::new(), Vec::new());
+        let mut binder_len = None;
         while let Some((kind, body)) = take::<2>(&mut rest).zip(take_vector::<2>(&mut rest)) {
             match (kind, body) {
                 // The codes 1 to 4 stand for 512 to 4,096 bytes (RFC 6066 §4).
@@ -67,6 +81,7 @@ impl Device {
                 (RECORD_SIZE_LIMIT, &[high, low]) => {
                     sizes.push(u16::from_be_bytes([high, low]).into())
                 }
+                (PRE_SHARED_KEY, offer) => binder_len = first_binder(offer).map(<[u8]>::len),
                 _ => {}
             }
             kinds.push(kind);
@@ -74,13 +89,14 @@ impl Device {
         let small = sizes.into_iter().filter(|it| SMALL_RECORDS.contains(it));
         Self {
             max_record: small.min(),
+            binder_len,
             library: TlsLibrary::of(&kinds),
         }
     }
 }
 
 impl TlsLibrary {
-    /// OpenSSL, BearSSL and GnuTLS write none of these sequences.
+    /// OpenSSL, BearSSL, GnuTLS and Java write none of these sequences.
     fn of(mut extensions: &[[u8; 2]]) -> Self {
         loop {
             match extensions {
@@ -101,6 +117,17 @@ impl TlsLibrary {
                 ] => {
                     return Self::WolfSsl;
                 }
+                // From 1.21, Go sends the extended master secret behind the renegotiation info.
+                [
+                    STATUS_REQUEST,
+                    SUPPORTED_GROUPS,
+                    EC_POINT_FORMATS,
+                    SESSION_TICKET,
+                    SIGNATURE_ALGORITHMS,
+                    RENEGOTIATION_INFO,
+                    ALPN | SIGNED_CERTIFICATE_TIMESTAMP,
+                    ..,
+                ] => return Self::OldGo,
                 [_, rest @ ..] => extensions = rest,
                 [] => return Self::Other,
             }
@@ -139,6 +166,13 @@ fn extensions(mut hello: &[u8]) -> Option<&[u8]> {
     let _compression_methods = take_vector::<1>(&mut hello)?;
     let len = usize::from(u16::from_be_bytes(take(&mut hello)?));
     hello.get(..len.min(hello.len()))
+}
+
+/// The binder of the first ticket in the extension `pre_shared_key` (RFC 8446 §4.2.11).
+fn first_binder(mut offer: &[u8]) -> Option<&[u8]> {
+    let _identities = take_vector::<2>(&mut offer)?;
+    let mut binders = take_vector::<2>(&mut offer)?;
+    take_vector::<1>(&mut binders)
 }
 
 fn take<const LEN: usize>(input: &mut &[u8]) -> Option<[u8; LEN]> {
@@ -197,13 +231,19 @@ impl AsyncWrite for CopyingStream<'_> {
 pub(super) const HANDSHAKE_RECORD: u8 = 0x16;
 pub(super) const RECORD_HEADER: usize = 5;
 const MAX_FRAGMENT_LENGTH: [u8; 2] = [0, 1];
+const STATUS_REQUEST: [u8; 2] = [0, 5];
 const SUPPORTED_GROUPS: [u8; 2] = [0, 10];
 const EC_POINT_FORMATS: [u8; 2] = [0, 11];
 const SIGNATURE_ALGORITHMS: [u8; 2] = [0, 13];
+const ALPN: [u8; 2] = [0, 16];
+const SIGNED_CERTIFICATE_TIMESTAMP: [u8; 2] = [0, 18];
 const ENCRYPT_THEN_MAC: [u8; 2] = [0, 22];
 const EXTENDED_MASTER_SECRET: [u8; 2] = [0, 23];
 const RECORD_SIZE_LIMIT: [u8; 2] = [0, 28];
+const SESSION_TICKET: [u8; 2] = [0, 35];
+const PRE_SHARED_KEY: [u8; 2] = [0, 41];
 const SUPPORTED_VERSIONS: [u8; 2] = [0, 43];
+const RENEGOTIATION_INFO: [u8; 2] = [0xFF, 1];
 /// Less is invalid (RFC 8449 §4). GnuTLS and Firefox always send a limit, but that of a full record.
 const SMALL_RECORDS: std::ops::Range<usize> = 64..16_384;
 /// A hello with a post-quantum key share and a ticket has about half of this.
@@ -257,6 +297,13 @@ mod tests {
             (&[45, 51, 43, 13, 11, 10, 22, 1, 23], TlsLibrary::WolfSsl),
             (&[45, 51, 43, 13, 10, 22], TlsLibrary::WolfSsl),
             (&[65_037, 45, 43, 13, 10, 22, 51], TlsLibrary::WolfSsl),
+            (&[0, 5, 10, 11, 35, 13, 65_281, 18, 43], TlsLibrary::OldGo),
+            (&[5, 10, 11, 35, 13, 65_281, 16, 18, 43], TlsLibrary::OldGo),
+            // Go 1.19 without a session cache, Go 1.21, Go 1.27 and Java 25.
+            (&[0, 5, 10, 11, 13, 65_281, 18, 43], TlsLibrary::Other),
+            (&[5, 10, 11, 35, 13, 65_281, 23, 18], TlsLibrary::Other),
+            (&[11, 35, 65_281, 23, 18, 5, 10, 13], TlsLibrary::Other),
+            (&[5, 10, 11, 17, 23, 35, 13, 43, 45], TlsLibrary::Other),
             // picotls, Mbed TLS 3.6, BearSSL and OpenSSL.
             (&[51, 0, 43, 13, 10, 45], TlsLibrary::Other),
             (&[10, 13, 11, 22, 23, 35], TlsLibrary::Other),

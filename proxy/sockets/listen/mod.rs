@@ -10,6 +10,7 @@ mod health_check;
 mod incoming;
 mod keepalive;
 mod looks_like;
+mod old_go;
 mod page_origin;
 mod port;
 mod proxy_header;

@@ -86,7 +86,8 @@ async fn handshake(
         Err(error) => return Err((error, client)),
     };
     let mut config = server.current();
-    let ours = device.adapt(&mut config).map(RecordLimit::Ours);
+    let curves = hello.client_hello().named_groups().unwrap_or_default();
+    let ours = device.adapt(&mut config, curves).map(RecordLimit::Ours);
     let of_rustls = config
         .max_fragment_size
         .map(|len| RecordLimit::OfRustls(len - RECORD_HEADER));

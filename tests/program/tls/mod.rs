@@ -6,6 +6,7 @@ mod clients;
 mod identity;
 mod key_exchange;
 mod listeners;
+mod old_go;
 mod reload;
 
 use std::io;
