@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::generate::Valid;
 use crate::support::{
     Certificates, Mosquitto, RabbitMq, Release, Running, Sidecar, field, free_port, program,
-    wait_for,
+    stock_client, wait_for,
 };
 
 /// The devices, a revocation list, and `both.crt` with their CA and sizegate's issuer.
@@ -101,7 +101,7 @@ fn rabbitmq_accepts_external_with_an_issued_certificate() {
 #[test]
 fn client_certificates_get_the_verdict_of_openssl() {
     let certificates = Certificates::new();
-    let output = Command::new("python3")
+    let output = stock_client("python3")
         .arg(concat!(
             env!("CARGO_MANIFEST_DIR"),
             "/tests/clients/scripts/chains.py"

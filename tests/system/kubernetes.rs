@@ -5,13 +5,12 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::process::Command;
 
 use serde_json::{Value, json};
 
 use crate::deploy::{deploy_tool, run};
 use crate::generate::{Authority, Valid};
-use crate::support::{Certificates, Running, program, python};
+use crate::support::{Certificates, Running, program, python, stock_client};
 
 #[test]
 fn each_snippet_for_rabbitmq_limits_plain_amqp() {
@@ -191,7 +190,7 @@ impl Pod<'_> {
             "clients": clients,
             "recipes": Value::from_iter(recipes),
         });
-        let mut command = Command::new("unshare");
+        let mut command = stock_client("unshare");
         command
             .args([
                 "--net",

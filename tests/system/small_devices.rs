@@ -5,7 +5,7 @@ use std::process::Command;
 
 use crate::generate::Valid;
 use crate::support::mqtt::{Connect, Version, ack, publish, subscribe};
-use crate::support::{Certificates, Mosquitto, Peer, Sidecar, free_port};
+use crate::support::{Certificates, Mosquitto, Peer, Sidecar, free_port, stock_client};
 
 /// Leaves one retained message of 1,500 bytes and 20 small ones. Returns the length of their packets.
 fn retain_messages(broker: &Mosquitto) -> usize {
@@ -132,7 +132,7 @@ fn no_tls_tickets_leaves_a_client_without_a_session_to_resume() {
             &certificates.flags(&[&SERVER[..], flags].concat()),
         );
         for version in ["-tls1_2", "-tls1_3"] {
-            let mut client = Command::new("openssl");
+            let mut client = stock_client("openssl");
             client.args([
                 "s_client",
                 "-quiet",
@@ -150,6 +150,25 @@ fn no_tls_tickets_leaves_a_client_without_a_session_to_resume() {
 }
 
 #[test]
+fn openssl_needs_a_second_hello_unless_p384_is_excluded() {
+    let (certificates, broker) = (Certificates::new(), Mosquitto::start(""));
+    for (flags, hellos) in [(&[][..], 2), (&["--tls-curves", "X25519"], 1)] {
+        let flags = certificates.flags(&[&SERVER[..], flags].concat());
+        let sidecar = Sidecar::start(broker.address, &flags);
+        let mut client = stock_client("openssl");
+        client.args([
+            "s_client",
+            "-msg",
+            "-connect",
+            &sidecar.listen().to_string(),
+        ]);
+        let trace = String::from_utf8_lossy(&client.output().unwrap().stdout).into_owned();
+        assert!(trace.contains("Finished"), "{trace}");
+        assert_eq!(trace.matches("ClientHello").count(), hellos, "{trace}");
+    }
+}
+
+#[test]
 fn paho_c_receives_each_packet_over_websocket() {
     let (certificates, broker) = (Certificates::new(), Mosquitto::start(""));
     let client = compile(&certificates, "paho_c_client", &["-lpaho-mqtt3cs"]);
@@ -161,7 +180,7 @@ fn paho_c_receives_each_packet_over_websocket() {
             certificates.flags(&[flags, &["--listen", listen, "--max-message-size=1Mi"]].concat());
         let sidecar = Sidecar::start(broker.address, &flags);
         let url = format!("{scheme}://{}", sidecar.listen());
-        let output = Command::new(&client)
+        let output = stock_client(&client)
             .args([&url, "21"])
             .args(echoes)
             .output()
@@ -188,7 +207,7 @@ fn no_record_exceeds_the_fragment_length_that_openssl_requests() {
     ] {
         let flags = certificates.flags(&[&SERVER[..], &["--tls-max-record", flag]].concat());
         let sidecar = Sidecar::start(broker.address, &flags);
-        let mut client = Command::new("openssl");
+        let mut client = stock_client("openssl");
         client.args(["s_client", "-quiet", "-msg", version]);
         client.args(["-maxfraglen", requested]);
         client.args(["-connect", &sidecar.listen().to_string()]);

@@ -216,6 +216,8 @@ def main() -> int:
     parser.add_argument("--all-paths", action="store_true", help="play each case locally and behind veth, with and without TLS")
     parser.add_argument("--logs", type=Path, metavar="FOLDER", help="keep the logs of all servers and clients in this new folder")
     arguments = parser.parse_args()
+    # A host's openssl.cnf may put P-384 first, which hides the further round trip that most real clients get.
+    os.environ["OPENSSL_CONF"] = os.devnull
     if os.getpid() != 1:
         namespaces = ["unshare", "--net", "--pid", "--mount-proc", "--kill-child"]
         os.execvp("unshare", [*namespaces, sys.executable, "-B", *sys.argv])

@@ -16,7 +16,7 @@ pub use ::support::*;
 pub use driver::{Driver, JAVA};
 pub use mosquitto::Mosquitto;
 pub use other_brokers::OtherBroker;
-pub use program::{Output, Running, installed, interpreted, python};
+pub use program::{Output, Running, installed, interpreted, python, stock_client};
 pub use prometheus::Prometheus;
 pub use quorum_queue::QuorumQueue;
 pub use rabbitmq::{RabbitMq, Release};

@@ -64,7 +64,7 @@ pub fn isolated(test: impl FnOnce() + Send) {
 impl Host {
     /// A command that runs a program on this host.
     pub fn command(&self, program: &str) -> Command {
-        let mut command = Command::new("ip");
+        let mut command = super::stock_client("ip");
         command.args(["netns", "exec", &self.0, program]);
         command
     }

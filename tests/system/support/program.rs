@@ -30,7 +30,7 @@ pub struct Output {
 impl Running {
     /// Starts a program with these arguments.
     pub fn start(program: &str, arguments: &[&str]) -> Self {
-        let mut command = Command::new(program);
+        let mut command = stock_client(program);
         command.args(arguments);
         Self::start_by(command)
     }
@@ -128,15 +128,24 @@ impl Drop for Running {
     }
 }
 
+/// The command for a client whose OpenSSL has its built-in defaults.
+///
+/// A host's `openssl.cnf` may put P-384 first, which hides the further round trip that most real clients get.
+pub fn stock_client(program: &str) -> Command {
+    let mut command = Command::new(program);
+    command.env("OPENSSL_CONF", "/dev/null");
+    command
+}
+
 /// The command that runs a Python or Node.js program of `tests/clients`.
 pub fn interpreted(program: &str) -> Command {
     let mut command;
     if program.ends_with(".py") {
-        command = Command::new(python());
+        command = stock_client(&python());
         command.env("PYTHONDONTWRITEBYTECODE", "1");
     } else {
         let modules = installed("SIZEGATE_TEST_NODE", "target/test-node/node_modules");
-        command = Command::new("node");
+        command = stock_client("node");
         command.env("NODE_PATH", modules);
     }
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/clients");
