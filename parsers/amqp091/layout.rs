@@ -244,6 +244,7 @@ fn arguments(version: Version, id: MethodId) -> Option<&'static [Field]> {
         (60, 70) => &[Fixed(2), Short, Fixed(1)],              // basic.get
         (60, 80 | 90 | 120) => &[Fixed(9)],                    // basic.ack, reject, nack
         (60, 100 | 102 | 110) => &[Fixed(1)],                  // the three forms of basic.recover
+        (60, 200) => &[Short, Fixed(5)],                       // basic.credit of RabbitMQ 3
 
         (85, 10) => &[Fixed(1)],   // confirm.select
         (90, 10 | 20 | 30) => &[], // tx.select, commit, rollback

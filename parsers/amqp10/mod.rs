@@ -55,7 +55,7 @@ pub use protocol_header::{Protocol, ProtocolHeader, protocol_header};
 pub use redirect::other_addresses;
 pub use sasl::{SaslInit, SaslMechanisms, SaslOutcome};
 pub use scalar::Scalar;
-pub use size::{message_size, size_before_body};
+pub use size::{envelope_len, message_size, size_before_body};
 pub use state::{DeliveryState, Outcome, delivery_state, rejection, undeliverable_state};
 pub use terminus::Terminus;
 pub use transaction::{TransactionRequest, declared_id, transaction_request};

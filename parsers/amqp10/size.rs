@@ -32,20 +32,28 @@ pub fn size_before_body(payload: &[u8]) -> u64 {
     walk(payload, &mut end).map_or(0, |_| end as u64)
 }
 
+/// The length of the header and the annotations at the front of `payload`, which brokers add or change (AMQP 1.0 §3.2).
+/// No more than `most` bytes are counted or asked for, apart from the head of a section.
+pub fn envelope_len(payload: &[u8], most: usize) -> Parsed<usize> {
+    let mut at = 0;
+    while at < most {
+        match section_at(payload, at) {
+            Ok(Parsed::Value((HEADER..=MESSAGE_ANNOTATIONS, end))) => at = end,
+            Ok(Parsed::NeedMore(bytes)) if bytes <= most + MAX_SECTION_HEAD => {
+                return Parsed::NeedMore(bytes);
+            }
+            _ => break,
+        }
+    }
+    Parsed::Value(at.min(most))
+}
+
 /// `before_body` is set to the end of each section before the body.
 fn walk(payload: &[u8], before_body: &mut usize) -> Result<Parsed<usize>, Fault> {
     for _ in 0..MOST_SECTIONS {
-        let at = *before_body;
-        let section = payload.get(at..).unwrap_or_default();
-        let (code, value_at) = match descriptor(section)? {
-            Parsed::Value(Described::Known { code, value_at }) => (code, at + value_at),
-            Parsed::Value(Described::Unknown) => return Err(Fault::UnexpectedPerformative),
-            Parsed::NeedMore(more) => return Ok(Parsed::NeedMore(at.saturating_add(more))),
-        };
-        let value = payload.get(value_at..).unwrap_or_default();
-        let end = match announced_len(value)? {
-            Parsed::Value(len) => value_at.saturating_add(len),
-            Parsed::NeedMore(more) => return Ok(Parsed::NeedMore(value_at.saturating_add(more))),
+        let (code, end) = match section_at(payload, *before_body)? {
+            Parsed::Value(section) => section,
+            Parsed::NeedMore(bytes) => return Ok(Parsed::NeedMore(bytes)),
         };
         match code {
             BODY_FIRST..=BODY_LAST => return Ok(Parsed::Value(end)),
@@ -56,10 +64,29 @@ fn walk(payload: &[u8], before_body: &mut usize) -> Result<Parsed<usize>, Fault>
     Err(Fault::UnexpectedPerformative)
 }
 
+/// The code and the end of the section that begins at this offset.
+#[inline(always)]
+fn section_at(payload: &[u8], at: usize) -> Result<Parsed<(u8, usize)>, Fault> {
+    let (code, value_at) = match descriptor(payload.get(at..).unwrap_or_default())? {
+        Parsed::Value(Described::Known { code, value_at }) => (code, at + value_at),
+        Parsed::Value(Described::Unknown) => return Err(Fault::UnexpectedPerformative),
+        Parsed::NeedMore(more) => return Ok(Parsed::NeedMore(at.saturating_add(more))),
+    };
+    Ok(
+        match announced_len(payload.get(value_at..).unwrap_or_default())? {
+            Parsed::Value(len) => Parsed::Value((code, value_at.saturating_add(len))),
+            Parsed::NeedMore(more) => Parsed::NeedMore(value_at.saturating_add(more)),
+        },
+    )
+}
+
+/// Enough for the longest symbolic descriptor, a constructor and a size.
+const MAX_SECTION_HEAD: usize = 64;
 /// The number of section types, of which each may occur once. rhea writes the footer before the
 /// body.
 const MOST_SECTIONS: usize = 7;
 const HEADER: u8 = 0x70;
+const MESSAGE_ANNOTATIONS: u8 = 0x72;
 /// The code of data, which is followed by those of amqp-sequence and amqp-value.
 const BODY_FIRST: u8 = 0x75;
 const BODY_LAST: u8 = 0x77;

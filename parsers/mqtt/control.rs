@@ -26,8 +26,8 @@ pub struct ControlFields {
     /// The offset behind the properties; `properties_end <= packet_len`.
     properties_end: usize,
     packet_len: usize,
-    /// The bytes behind each topic filter.
-    options_len: usize,
+    /// The bytes behind each topic filter; none if the packet has no filters.
+    options_len: Option<usize>,
 }
 
 impl ControlFields {
@@ -75,15 +75,11 @@ impl ControlFields {
             }
         }
 
-        if properties_end < packet_len && !has_filters {
-            let at = properties_end;
-            return Err(Fault::SurplusBytes { at, packet_len });
-        }
         Ok(Parsed::Value(Self {
             at,
             properties_end,
             packet_len,
-            options_len: usize::from(header.packet_type == P::Subscribe),
+            options_len: has_filters.then_some(usize::from(header.packet_type == P::Subscribe)),
         }))
     }
 
@@ -110,13 +106,14 @@ impl ControlFields {
                 Parsed::NeedMore(bytes) => return Ok(Parsed::NeedMore(bytes)),
             }
         } else {
-            match *input {
-                _ if self.left() < 2 => 2,
-                [high, low, ..] => {
-                    2 + usize::from(u16::from_be_bytes([high, low])) + self.options_len
-                }
-                _ => return Ok(Parsed::NeedMore(2)),
-            }
+            // One byte cannot be a filter. Some libraries write it behind the filter of an UNSUBSCRIBE.
+            let Some(options_len) = self.options_len.filter(|_| self.left() > 1) else {
+                return Err(Fault::SurplusBytes { at, packet_len });
+            };
+            let &[high, low, ..] = input else {
+                return Ok(Parsed::NeedMore(2));
+            };
+            2 + usize::from(u16::from_be_bytes([high, low])) + options_len
         };
 
         if len > self.left() {

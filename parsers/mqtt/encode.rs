@@ -96,6 +96,13 @@ pub fn publish_head(
     Some(())
 }
 
+/// The start of a packet up to the end of its fields, with the Remaining Length of these.
+pub fn without_surplus(header: &FixedHeader, start: &[u8]) -> Vec<u8> {
+    let fields = start.get(header.len..).unwrap_or_default();
+    let first = (header.packet_type as u8) << 4 | header.flags;
+    [&[first][..], &integer(fields.len()), fields].concat()
+}
+
 /// Appends the fixed header, `head`, the reason code and the properties. Omits the reason code and
 /// the property length where the specification allows it, but writes at least `least` bytes after
 /// `head`.

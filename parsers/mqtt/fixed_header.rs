@@ -10,7 +10,7 @@ pub struct FixedHeader {
     pub packet_type: PacketType,
     /// The lower four bits of the first byte.
     pub flags: u8,
-    /// The length of the fixed header in bytes, 2 to 5.
+    /// The length of the fixed header in bytes: 2 to 5, or 1 for a stray zero.
     pub len: usize,
     /// The number of bytes after the fixed header, at most 268,435,455.
     pub remaining_length: usize,
@@ -81,12 +81,18 @@ impl PacketType {
 /// ```
 ///
 /// The length need not be in its shortest form: brokers accept up to four bytes for any value.
+///
+/// No packet begins with a zero, but Mongoose 7.10 writes one behind each PUBACK. It counts as a packet of one byte.
 #[inline]
 pub fn fixed_header(input: &[u8]) -> Result<Parsed<FixedHeader>, Fault> {
     let Some((&first, rest)) = input.split_first() else {
         return Ok(Parsed::NeedMore(2));
     };
-    match variable_byte_integer(rest) {
+    let length = match first {
+        0 => Integer::Value { value: 0, len: 0 },
+        _ => variable_byte_integer(rest),
+    };
+    match length {
         Integer::Value { value, len } => Ok(Parsed::Value(FixedHeader {
             packet_type: PacketType::from_bits(first >> 4),
             flags: first & 0x0F,

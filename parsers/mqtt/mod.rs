@@ -26,7 +26,9 @@ pub use connect::{
     Connect, ConnectStart, Credentials, Version, Will, check_connect, connect, connect_start,
 };
 pub use control::ControlFields;
-pub use encode::{Acknowledgement, acknowledgement, connack, disconnect, publish_head};
+pub use encode::{
+    Acknowledgement, acknowledgement, connack, disconnect, publish_head, without_surplus,
+};
 pub use fault::Fault;
 pub use fixed_header::{FixedHeader, PacketType, fixed_header, packet_len};
 pub use publish::{Publish, PublishProperties, QoS, next_properties, publish, publish_properties};

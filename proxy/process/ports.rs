@@ -9,13 +9,14 @@ use crate::settings::config::{Destination, ListenerConfig};
 use crate::sockets::listen::{
     self, ClosablePort, Families, ListenerSettings, PortSharing, PortState, Redirect,
 };
-use crate::sockets::upstream::{OwnConnections, Route};
+use crate::sockets::upstream::{OwnConnections, Route, Sources};
 
 /// The ports for clients.
 pub(crate) struct ClientPorts {
     /// Their addresses, in the order of the configuration.
     pub(crate) listen: Vec<SocketAddr>,
     pub(crate) routes: Vec<Arc<Route>>,
+    pub(crate) sources: Arc<Sources>,
     /// For each thread, a socket for each port.
     pub(crate) threads: Vec<Vec<ListeningSocket>>,
     /// The ports that close while their brokers are away. They are still closed.
@@ -56,12 +57,13 @@ impl ClientPorts {
             listen: bound.iter().map(|port| port.address).collect(),
             threads: (0..flags.threads).map(|_| Vec::new()).collect(),
             routes: Vec::new(),
+            sources: Arc::default(),
             closable: Vec::new(),
         };
 
         let outgoing = Arc::new(OwnConnections::default());
         for (listener, bound) in listeners.iter().zip(bound) {
-            let route = Arc::new(route(flags, listener, &ports.listen, &outgoing));
+            let route = Arc::new(route(flags, listener, &ports, &outgoing));
             for (thread, (socket, port)) in ports.threads.iter_mut().zip(bound.sockets) {
                 thread.push(ListeningSocket {
                     socket,
@@ -108,20 +110,23 @@ impl BoundPort {
     }
 }
 
-/// The route of a listener. `listen` has the addresses of all listeners.
+/// The route of a listener.
 fn route(
     flags: &Flags,
     listener: &ListenerConfig,
-    listen: &[SocketAddr],
+    ports: &ClientPorts,
     outgoing: &Arc<OwnConnections>,
 ) -> Route {
     let uses_websocket = listener.listen.uses_websocket;
     let is_original = listener.destination == Destination::Original;
+    let has_proxies = !listener.proxies.is_empty() || !flags.forwarded_for_from.is_empty();
+    let is_exposed = has_proxies || !listener.listen.address.ip().is_loopback();
     Route {
+        has_remote_clients: is_exposed && !flags.all_clients_local,
         incoming: ListenerSettings {
             proxies: listener.proxies.clone(),
             redirect: is_original.then(|| Redirect {
-                listeners: listen.to_vec(),
+                listeners: ports.listen.clone(),
             }),
             tls: listener.tls.clone(),
             websocket: uses_websocket.then(|| flags.websocket_origin.clone()),
@@ -129,6 +134,7 @@ fn route(
         destination: listener.destination.clone(),
         proxy_header: listener.proxy_header,
         own: Arc::clone(outgoing),
+        sources: Arc::clone(&ports.sources),
         tls: listener.upstream_tls.clone(),
     }
 }

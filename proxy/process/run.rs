@@ -28,7 +28,7 @@ use crate::settings::config::{
 };
 use crate::sockets::admin::AdminPort;
 use crate::sockets::listen;
-use crate::sockets::upstream::{BrokerLeg, BrokerProbes, BrokerWatch};
+use crate::sockets::upstream::{BrokerLeg, BrokerProbes, BrokerWatch, Sources};
 use crate::tools::live::facts::Facts;
 use crate::tools::top::page;
 use crate::tools::{Site, State, live};
@@ -48,6 +48,7 @@ pub struct Sidecar {
     /// The ports that close while their brokers are away.
     watches: Vec<BrokerWatch>,
     probes: Arc<BrokerProbes>,
+    sources: Arc<Sources>,
     admin_listener: Option<std::net::TcpListener>,
     live_listener: Option<std::net::TcpListener>,
     /// The socket for `sizegate top`.
@@ -148,6 +149,7 @@ impl Sidecar {
             admin,
             live,
             threads: ports.threads,
+            sources: ports.sources,
             probes: BrokerProbes::new(ports.routes, Arc::clone(brokers), timeout),
             watches: BrokerWatch::for_ports(ports.closable, brokers, timeout),
             admin_listener,
@@ -235,6 +237,10 @@ impl Sidecar {
         let brokers = Arc::clone(&self.probes);
         spawn(&shared.services, Arc::clone(&brokers).keep_current());
         spawn(&shared.services, Arc::clone(&brokers).look_for_restarts());
+        spawn(
+            &shared.services,
+            self.sources.report_losses(Arc::clone(lifecycle)),
+        );
         // Before readiness is reported, so that a client that connects then finds the port of a running broker open.
         let starts = JoinSet::from_iter(self.watches.into_iter().map(BrokerWatch::start));
         for watch in starts.join_all().await {

@@ -7,6 +7,7 @@ mod decrypt;
 pub(crate) mod descriptors;
 pub(crate) mod erlang_node;
 pub(crate) mod expected_panic;
+mod host_address;
 pub(crate) mod open_ports;
 pub(crate) mod pipes;
 mod records;
@@ -24,12 +25,11 @@ use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
+pub(crate) use host_address::{HostAddress, host_addresses};
 pub(crate) use records::Records;
 pub(crate) use socket::{LoopbackEnds, Socket, SocketOption, TcpStatus};
 pub(crate) use system::can_choose_first_buffer;
-pub(crate) use system::{
-    IS_LINUX, bind_without_port, host_addresses, is_gvisor, use_all_local_ports,
-};
+pub(crate) use system::{IS_LINUX, bind_without_port, is_gvisor, use_all_local_ports};
 pub(crate) use tcp::tune;
 pub(crate) use tcp::{BrokerSizes, FirstWindow};
 pub(crate) use tls::ClientTls;

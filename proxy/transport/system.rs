@@ -12,8 +12,6 @@ mod calls {
     use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
     use std::time::Duration;
 
-    use nix::ifaddrs::getifaddrs;
-    use nix::net::if_::InterfaceFlags;
     use nix::sys::socket::sockopt::IpBindAddressNoPort;
     use nix::sys::socket::{getsockopt, setsockopt};
     use rustix::event::PollFlags;
@@ -54,20 +52,6 @@ mod calls {
     pub(crate) fn bind_without_port(socket: &TcpSocket, ip: IpAddr) -> io::Result<()> {
         let _ = setsockopt(socket, IpBindAddressNoPort, &true);
         socket.bind((ip, 0).into())
-    }
-
-    /// The addresses of the interfaces that are up. Those on the loopback interface come last, because such an alias
-    /// usually moves between hosts.
-    pub(crate) fn host_addresses() -> Vec<IpAddr> {
-        let interfaces = getifaddrs().into_iter().flatten();
-        let mut are_up =
-            Vec::from_iter(interfaces.filter(|it| it.flags.contains(InterfaceFlags::IFF_UP)));
-        are_up.sort_by_key(|it| it.flags.contains(InterfaceFlags::IFF_LOOPBACK));
-        Vec::from_iter(are_up.into_iter().filter_map(|interface| {
-            let address = interface.address?;
-            let v4 = address.as_sockaddr_in().map(|it| it.ip().into());
-            v4.or_else(|| Some(address.as_sockaddr_in6()?.ip().into()))
-        }))
     }
 
     /// Lets `connect` choose among even and odd ports alike. Otherwise Linux tries all even ones first, which takes
@@ -365,10 +349,6 @@ mod calls {
         ip: std::net::IpAddr,
     ) -> io::Result<()> {
         socket.bind((ip, 0).into())
-    }
-
-    pub(crate) fn host_addresses() -> Vec<std::net::IpAddr> {
-        Vec::new()
     }
 
     pub(crate) fn use_all_local_ports(_: &SockRef<'_>) {}

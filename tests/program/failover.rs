@@ -122,22 +122,18 @@ fn a_client_that_was_accepted_before_the_outage_waits_for_the_broker() {
 }
 
 #[test]
-fn a_silent_broker_is_away_only_after_the_connect_timeout() {
+fn a_silent_broker_keeps_its_port_open_beyond_the_connect_timeout() {
     let upstream = free_address();
     let broker = TcpListener::bind(upstream).unwrap();
     // A full accept queue drops each further SYN.
     SockRef::from(&broker).listen(0).unwrap();
     let _queued = TcpStream::connect(upstream).unwrap();
-    let [patient, impatient] = ["--connect-timeout=1h", "--connect-timeout=1s"]
-        .map(|timeout| Sidecar::start(upstream, &[&REFUSE[..], &[timeout]].concat()));
-    assert_eq!(
-        field(&impatient.nth_line("port closed", 1), "reason"),
-        "timeout"
-    );
-    assert!(is_refused(impatient.listen()));
-    assert!(!is_refused(patient.listen()));
-    SockRef::from(&broker).listen(100).unwrap();
-    impatient.nth_line("port opened", 1);
+    let flags = [&REFUSE[..], &["--connect-timeout=300ms"]].concat();
+    let sidecar = Sidecar::start(upstream, &flags);
+    for _ in 0..3 {
+        waiting_client(sidecar.listen()).expect_eof("after the connect timeout");
+    }
+    assert!(!is_refused(sidecar.listen()));
 }
 
 #[test]

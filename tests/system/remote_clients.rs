@@ -1,11 +1,11 @@
 //! Which address a broker on loopback sees of a remote client. A client that dials the host's own address is remote.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::process::Command;
 
-use crate::support::mqtt::{Connect, Version::V311};
+use crate::support::mqtt::{Connect, PINGREQ, Version::V311};
 use crate::support::network::{BROKER, BROKER_V6, isolated};
-use crate::support::{FakeBroker, Peer, Sidecar, field, pass};
+use crate::support::{FakeBroker, Peer, Sidecar, expect_quiet, field, pass};
 
 const LOCALHOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
@@ -79,6 +79,99 @@ fn a_client_borrows_no_alias_on_loopback_while_the_host_has_another_address() {
         let broker = FakeBroker::start();
         let _sidecar = start(&broker, &[]);
         assert_eq!(accepted(&broker, BROKER_V6, None).0, BROKER);
+    });
+}
+
+#[test]
+fn a_client_borrows_no_address_that_is_tentative_or_about_to_expire() {
+    isolated(|| {
+        // Without a carrier, an address stays tentative. The kernel lists the newest address first.
+        run("ip link add unplugged type veth peer name other && ip link set unplugged up");
+        run("ip address add 2001:db8:5::1/64 dev unplugged");
+        run("ip address add 2001:db8:6::1/64 dev unplugged nodad preferred_lft 0");
+        run(&format!("ip -6 address flush to {BROKER_V6}"));
+        run("ip address add 2001:db8:7::1/128 dev lo");
+        let listener = TcpListener::bind("[::1]:0").unwrap();
+        let _sidecar = Sidecar::start(listener.local_addr().unwrap(), &["--listen", ":1883"]);
+        let source = || {
+            let mut client = Peer::connect((BROKER, 1883).into());
+            client.send(login(Some("alice")));
+            listener.accept().unwrap().1.ip().to_string()
+        };
+        assert_eq!(source(), "2001:db8:7::1");
+        run("ip address del 2001:db8:7::1/128 dev lo");
+        assert_eq!(source(), "2001:db8:6::1");
+    });
+}
+
+#[test]
+fn only_the_connections_that_have_borrowed_a_lost_address_end() {
+    isolated(|| {
+        let broker = FakeBroker::start();
+        let sidecar = start(&broker, &[]);
+        let [(_, mut local), (source, [mut borrower, _broker])] =
+            [LOCALHOST, BROKER_V6].map(|at| accepted(&broker, at, None));
+        run(&format!("ip address flush to {source}"));
+        borrower.send(PINGREQ);
+
+        let line = sidecar.nth_line("source address lost", 1);
+        assert_eq!(field(&line, "source"), source.to_string());
+        borrower.expect_gone("its broker can no longer be reached");
+        let [client, broker_of_local] = &mut local;
+        expect_quiet(client, broker_of_local);
+        accepted(&broker, BROKER_V6, Some("alice"));
+    });
+}
+
+#[test]
+fn a_firewall_that_admits_only_one_loopback_address_is_named_in_the_log() {
+    isolated(|| {
+        run("iptables -w -A INPUT ! -s 127.0.0.1 -d 127.0.0.1 -j DROP");
+        let broker = FakeBroker::start();
+        let sidecar = start(&broker, &["--connect-timeout=2s"]);
+        let mut client = Peer::connect((BROKER, 1883).into());
+        client.send(login(Some("alice")));
+        client.expect_eof("no source passes");
+
+        let line = sidecar.nth_line("source address blocked", 2);
+        assert!(field(&line, "source").starts_with("127.1."), "{line}");
+        assert!(field(&line, "error").contains("127.0.0.0/8"), "{line}");
+        assert_eq!(sidecar.metrics().value("sizegate_upstream_up", &[]), 1.0);
+    });
+}
+
+#[test]
+fn an_unread_login_that_may_be_a_remote_guest_reaches_loopback_only_on_request() {
+    const TLS: &[u8] = b"\x16\x03\x01\x00\x01\x01";
+    const STREAM: &[u8] = b"\0\0\0\x0c\0\x11\0\x01";
+    isolated(|| {
+        for (flags, at, bytes, passes) in [
+            (&["--dry-run"][..], BROKER, TLS, false),
+            (&[], BROKER, STREAM, false),
+            (&["--dry-run"], BROKER, b"ARTEMIS", true),
+            (&["--dry-run"], LOCALHOST, TLS, true),
+            (&["--on-unknown=forward"], BROKER, TLS, true),
+            (&["--all-clients-local"], BROKER, STREAM, true),
+        ] {
+            let broker = FakeBroker::start();
+            let sidecar = start(&broker, flags);
+            let mut client = Peer::connect((at, 1883).into());
+            client.send(bytes);
+            if passes {
+                broker.accept().expect(bytes, "the unread bytes");
+                continue;
+            }
+            client.expect_gone("it may be guest");
+            broker.accept().expect_gone("no byte of its login");
+            let hint = field(&sidecar.nth_line("unknown protocol", 1), "hint");
+            assert!(hint.contains("--on-unknown forward"), "{hint}");
+        }
+
+        let elsewhere = TcpListener::bind((BROKER, 0)).unwrap();
+        let _sidecar = Sidecar::start(elsewhere.local_addr().unwrap(), &["--listen", ":1883"]);
+        let mut client = Peer::connect((BROKER, 1883).into());
+        client.send(TLS);
+        Peer::new(elsewhere.accept().unwrap().0, "broker").expect(TLS, "it sees a remote client");
     });
 }
 

@@ -181,6 +181,37 @@ fn a_rule_above_rabbitmqs_max_message_size_is_a_finding_in_both_protocols() {
 }
 
 #[test]
+fn a_rabbitmq_that_takes_remote_clients_for_local_ones_is_reported_once() {
+    isolated(|| {
+        let lines =
+            "listeners.tcp.moved = 127.0.0.1:1884\ndistribution.listener.interface = 127.0.0.1\n";
+        let _broker = RabbitMq::start_with(Release::V3, None, &[], lines);
+        wait_for("the listener", || TcpStream::connect(UPSTREAM).ok());
+        for (flags, is_reported) in [
+            ("--listen :5672", true),
+            ("--listen :5672 --local-user monitor", false),
+            ("--listen 127.0.0.1:5672", false),
+        ] {
+            let flags = Vec::from_iter(flags.split(' ').chain(["--max-message-size=1Mi"]));
+            let sidecar = Sidecar::start(UPSTREAM.parse().unwrap(), &flags);
+            for closed in 1..=2 {
+                let mut client = Driver::interpreted("pika", &json!({}));
+                client.connect(([127, 0, 0, 1], 5672).into());
+                drop(client);
+                sidecar.nth_line("connection closed", closed);
+            }
+
+            let lines = sidecar.log_lines().into_iter();
+            let warnings = lines.filter(|it| it["message"] == "broker trusts remote clients");
+            assert_eq!(warnings.count(), usize::from(is_reported), "{flags:?}");
+            if is_reported {
+                verify("").passes_with("logins", "unknown");
+            }
+        }
+    });
+}
+
+#[test]
 fn a_mixed_site_follows_its_suggestion_without_a_failure_or_a_problem() {
     isolated(|| {
         let lines = "mqtt.listeners.tcp.moved = 127.0.0.1:1884\nmqtt.max_packet_size_authenticated = 262144\n\

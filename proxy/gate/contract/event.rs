@@ -41,6 +41,8 @@ pub struct LoginReport {
     pub remote_guest: Option<GuestLogins>,
     /// Whether the broker has called itself RabbitMQ. It can do so only in AMQP.
     pub has_met_rabbitmq: bool,
+    /// Whether the broker takes every client for a local one if its own address is loopback, as RabbitMQ before 4.2.6 does.
+    pub trusts_own_address: bool,
 }
 
 /// An event of a connection that needs only a log line.
@@ -56,6 +58,13 @@ pub enum Notice {
     Blocked(Box<str>),
     /// The broker reads the client's messages again.
     Unblocked,
+    /// The client has sent bytes that belong to no field. Only the first ones are reported.
+    Surplus {
+        /// Where they were.
+        what: Box<str>,
+        /// False if they were forwarded, because no rule is enforced.
+        is_dropped: bool,
+    },
 }
 
 /// What a broker has shown about a size limit of its own.

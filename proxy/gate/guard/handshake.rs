@@ -1,7 +1,8 @@
 //! The progress of the handshake, and `--max-control-size`.
 //!
 //! The ceiling applies to each frame that is not a message, and to all bytes that a client sends before
-//! the broker accepts it. With `auto`, frames that no protocol has to read may be as large as messages.
+//! the broker accepts it. With `auto`, frames that no protocol has to read may be as large as messages,
+//! and at least [`MIN_STREAMED`].
 
 use super::{Breach, Guard};
 use crate::contract::{ControlExcess, Notice, Phase, Recorder, Side, VerdictKind};
@@ -151,7 +152,8 @@ impl Guard {
             && self.settings.policy.options().has_auto_control_size
             && self.handshake.is_accepted();
         let limits = self.limits().filter(|_| is_auto);
-        let largest = limits.map_or(0, |it| it.largest(Side::Client.direction()).ceiling());
+        let largest = limits.map(|it| it.largest(Side::Client.direction()).ceiling());
+        let largest = largest.map_or(0, |largest| largest.max(MIN_STREAMED));
         self.max_control_size()
             .max(largest.try_into().unwrap_or(usize::MAX))
     }
@@ -204,3 +206,6 @@ pub(crate) fn observe_control(side: Side, size: usize, limit: usize, recorder: &
         });
     }
 }
+
+/// A gateway subscribes to thousands of topics in one packet, however small its messages are.
+const MIN_STREAMED: u64 = 1 << 20;

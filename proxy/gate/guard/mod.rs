@@ -93,6 +93,7 @@ pub(crate) struct Guard {
     events: EventQueue,
     /// Whether the relay has been given [`GateEvent::Login`].
     has_reported_login: bool,
+    has_reported_surplus: bool,
 }
 
 /// The properties of a protocol that the shared rules depend on.
@@ -110,6 +111,8 @@ pub(crate) struct Grammar {
 enum ReadingMode {
     /// It reads and forwards them.
     Frames,
+    /// It has also forwarded surplus bytes, so the broker may have found other frames.
+    Doubtful,
     /// It also changes them, so it can never stop reading.
     Rewriting,
     /// It has lost track of them and forwards all bytes.
@@ -126,7 +129,7 @@ pub(crate) enum Breach {
     ControlSize { size: u64, limit: u64 },
     /// The login is only for local clients.
     Login(LoginRefusal),
-    /// The connection is forwarded unread, and new settings may refuse its messages.
+    /// The connection is forwarded unread or with surplus bytes, and new settings may refuse its messages.
     Unread,
 }
 
@@ -155,6 +158,7 @@ impl Guard {
             closed_by: None,
             events: EventQueue::default(),
             has_reported_login: false,
+            has_reported_surplus: false,
         }
     }
 
@@ -175,7 +179,8 @@ impl Guard {
         if self.limits.is_some() {
             self.identify();
         }
-        if self.is_unread() && !self.may_stop_reading() {
+        let is_unsure = matches!(self.reading, ReadingMode::Unread | ReadingMode::Doubtful);
+        if is_unsure && !self.may_stop_reading() {
             return Err(Breach::Unread);
         }
         Ok(())
@@ -439,6 +444,20 @@ impl Guard {
         self.is_unread()
     }
 
+    /// Reports the first bytes of the client that belong to no field. Returns whether such bytes are to be dropped. What
+    /// only observes forwards them.
+    pub(crate) fn drops_surplus(&mut self, describe: impl FnOnce() -> String) -> bool {
+        let is_dropped = !self.may_stop_reading();
+        if !is_dropped {
+            self.reading = ReadingMode::Doubtful;
+        }
+        if !std::mem::replace(&mut self.has_reported_surplus, true) {
+            let what = describe().into();
+            self.notify(Notice::Surplus { what, is_dropped });
+        }
+        is_dropped
+    }
+
     /// Records a breach by a side, and returns how the connection ends.
     pub(crate) fn record(&mut self, from: Side, breach: Breach) -> Ending {
         match breach {
@@ -495,6 +514,7 @@ impl Guard {
                 outcome,
                 remote_guest: self.remote_guest(),
                 has_met_rabbitmq: self.has_met_rabbitmq,
+                trusts_own_address: self.trust == Some(LocalTrust::OwnAddress),
             }));
         }
         self.events.pop()

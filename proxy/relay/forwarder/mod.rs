@@ -450,6 +450,15 @@ impl<S: Socket> Forwarder<S> {
         behind_login.all(|frame| frame == ping).then_some(reason)
     }
 
+    /// The length of the first frame that waits for the dial; 0 if there is none.
+    pub(super) fn login_len(&self, gate: &dyn Gate) -> u64 {
+        let unsent = match self.sink.gathered() {
+            [] => self.source.input(),
+            gathered => gathered,
+        };
+        gate.frame_kind(unsent).map_or(0, |(len, _)| len as u64)
+    }
+
     /// Drops the bytes that the gate has let pass and the receiver has not got. They do not count as lost.
     pub(super) fn withdraw(&mut self) {
         self.core.withhold_instead();

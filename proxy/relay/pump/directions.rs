@@ -172,7 +172,7 @@ impl<S: Socket> Directions<S> {
 
     /// TLS shows no byte of a record until it is complete.
     #[inline]
-    fn is_client_within_record(&mut self) -> bool {
+    pub(in crate::relay) fn is_client_within_record(&mut self) -> bool {
         let records = self.sockets.client.as_mut().and_then(Socket::records);
         records.is_some_and(|records| records.unfinished() > 0)
     }

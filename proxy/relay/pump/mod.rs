@@ -265,13 +265,16 @@ impl<S: Socket> Pump<S> {
                 .notices
                 .poll_next(cx, &self.parts.shared.services.lifecycle)
         {
-            self.reload_or_shut_down(stage, meter);
+            self.handle_notice(stage, meter);
         }
     }
 
-    /// Handles new limits, or the next stage of the shutdown.
+    /// Handles a lost source address, new limits, or the next stage of the shutdown.
     #[cold]
-    fn reload_or_shut_down(&mut self, stage: ShutdownStage, meter: &mut Meter) {
+    fn handle_notice(&mut self, stage: ShutdownStage, meter: &mut Meter) {
+        if (self.parts.entry.take_if(|it| it.has_lost_source())).is_some() {
+            self.parts.give_up(Side::Broker);
+        }
         match stage {
             ShutdownStage::Running => {
                 // A silent connection would otherwise keep the old rules in memory.

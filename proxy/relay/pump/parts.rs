@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use gate::{Ending, Gate, Side};
+use gate::{Ending, Gate, Reason, Side};
 
 use super::directions::Directions;
 use super::timers::Timers;
@@ -10,13 +10,13 @@ use crate::relay::Relay;
 use crate::relay::closing::{Closing, ClosingEvent};
 use crate::relay::record::ConnectionRecord;
 use crate::services::telemetry::{Incident, Milestone};
-use crate::sockets::upstream::OwnConnectionEntry;
-use crate::transport::Socket;
+use crate::sockets::upstream::UpstreamEntry;
+use crate::transport::{Socket, SocketOption};
 
 /// The sockets and the gate of one connection, with what it has in all its stages.
 pub(in crate::relay) struct ConnectionParts<S: Socket> {
     /// Declared before `directions`, so that it is dropped before the broker's socket.
-    pub(in crate::relay) entry: Option<Box<OwnConnectionEntry>>,
+    pub(in crate::relay) entry: Option<Box<UpstreamEntry>>,
     pub(in crate::relay) directions: Directions<S>,
     pub(in crate::relay) gate: Box<dyn Gate>,
     pub(in crate::relay) closing: Closing,
@@ -37,6 +37,14 @@ impl<S: Socket> ConnectionParts<S> {
         self.directions.withdraw_login(&*self.gate);
         self.directions.set_broker(None);
         self.handle(ClosingEvent::Abandoned(ending));
+    }
+
+    /// Treats a peer as if it had reset its connection, although its socket shows nothing.
+    pub(in crate::relay) fn give_up(&mut self, side: Side) {
+        // This frees the unsent bytes as soon as the socket is closed.
+        self.directions.set(side, SocketOption::Abort);
+        self.directions.of(side).source().abandon();
+        self.handle(ClosingEvent::PeerDisconnected(side, Reason::Reset));
     }
 
     #[inline]

@@ -17,7 +17,7 @@ use crate::relay::forwarder::{Awaited, Forwarder};
 use crate::relay::start::login::Login;
 use crate::services::memory::{Memory, Stall};
 use crate::services::telemetry::Incident;
-use crate::transport::{Socket, SocketOption};
+use crate::transport::Socket;
 
 /// Empty unless the connection is held up, or has borrowed memory.
 #[derive(Debug, Default)]
@@ -87,10 +87,7 @@ impl Watch {
         }
         if findings.client == ClientState::Hung && !parts.closing.is_unreachable(Side::Client) {
             parts.report(Incident::Unresponsive);
-            // This frees the client's unsent bytes as soon as its socket is closed.
-            parts.directions.set(Side::Client, SocketOption::Abort);
-            parts.directions.of(Side::Client).source().abandon();
-            parts.handle(ClosingEvent::PeerDisconnected(Side::Client, Reason::Reset));
+            parts.give_up(Side::Client);
         }
     }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use gate::{BrokerLimit, BrokerView, Ending, LoginOutcome, LoginReport, PerSide};
 use policy::Limits;
+use tracing::warn;
 
 use super::largest_sent::LargestSent;
 use crate::services::Services;
@@ -101,6 +102,7 @@ impl BrokerEvidence {
             // Each open of AMQP 1.0 names the product, which changes if the operator replaces the broker.
             if login.has_met_rabbitmq || protocol == "amqp10" {
                 brokers.set_rabbitmq(&broker, login.has_met_rabbitmq);
+                check_trust(leg, login, services);
             }
             if let Some(login) = login.remote_guest {
                 brokers.accepted_remote_guest(&broker, login);
@@ -171,5 +173,17 @@ impl BrokerEvidence {
         }
 
         self.answer = BrokerAnswer::Missing;
+    }
+}
+
+/// Warns once of a broker that admits remote clients as its local users. sizegate knows only that `guest` is one.
+fn check_trust(leg: &BrokerLeg, login: LoginReport, services: &Services) {
+    let trusts_all = login.trusts_own_address && leg.leads_remote_clients_to_loopback();
+    if services.brokers.set_trusts_all(&leg.broker, trusts_all)
+        && (services.settings.current().policy.options().local_users).is_empty()
+    {
+        let hint = "RabbitMQ before 4.2.6 takes every client of sizegate for a local one; if loopback_users has users \
+                    other than guest, name each in --local-user, or upgrade RabbitMQ";
+        warn!(broker = leg.broker, hint, "broker trusts remote clients");
     }
 }

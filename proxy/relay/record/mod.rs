@@ -315,7 +315,10 @@ impl ConnectionRecord {
     /// Records that the broker has ended the connection by itself, which is the first sign of a broker that stops.
     pub(super) fn broker_left(&mut self, reason: Reason, gate: &dyn Gate) {
         let (services, fields) = (&self.services, &self.details.fields(Some(gate)));
-        services.brokers.report_sign_of_outage();
+        // A broker that refuses a login is up.
+        if let Some(broker) = self.broker.address() {
+            services.brokers.report_sign_of_outage(broker);
+        }
         // A restart can be over before the client has left.
         if gate.info().may_be_closed_for_size
             && let Some(message) = self.broker.largest_sent.aborted(reason, self.carried, 0)

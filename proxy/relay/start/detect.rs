@@ -53,6 +53,19 @@ pub(super) fn may_carry_messages(bytes: &[u8]) -> bool {
     matches!(bytes, [0x10..=0x1F, ..] | [b'A', b'M', b'Q', b'P', ..])
 }
 
+/// Whether bytes that are [`Detection::Unknown`] may begin a login in which RabbitMQ before 4.2.6 looks at its own address,
+/// and so takes a remote client for a local one. In STOMP and HTTP, it looks at the client's.
+pub(super) fn may_log_in_to_rabbitmq(bytes: &[u8]) -> bool {
+    match bytes {
+        // A TLS record of any kind (RFC 8446 §5.1).
+        [0x14..=0x18, ..] => true,
+        _ if may_be_amqp(bytes) => true,
+        // A stream's frame has its command behind a length. No other protocol of a broker has such a byte there.
+        [_, _, _, _, command, ..] => matches!(command, 0x00 | 0x80),
+        _ => true,
+    }
+}
+
 /// Whether a greeting from the broker may be an AMQP header. In that case the client's first bytes
 /// still select the gate.
 pub(super) fn may_be_amqp(greeting: &[u8]) -> bool {
@@ -195,6 +208,23 @@ mod tests {
                 matches!(detect(connect, None), Detection::Known(protocol) if protocol.name == "mqtt"),
                 "{connect:02X?}"
             );
+        }
+    }
+
+    #[test]
+    fn only_protocols_that_rabbitmq_reads_by_its_own_address_may_hide_a_guest() {
+        let stream = b"\0\0\0\x0c\0\x11\0\x01";
+        for bytes in [
+            &b"\x16\x03\x01\x02\x01"[..],
+            b"AR",
+            stream,
+            b"AMQP\x02\x01\0\0",
+        ] {
+            assert!(may_log_in_to_rabbitmq(bytes), "{bytes:02X?}");
+        }
+        let openwire = b"\0\0\x01\x52\x01ActiveMQ\0";
+        for bytes in [&b"ARTEMIS"[..], openwire, b"CONNECT\n", b"GET /"] {
+            assert!(!may_log_in_to_rabbitmq(bytes), "{bytes:02X?}");
         }
     }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::relay::Relay;
-use crate::sockets::upstream::{ConnectError, OwnConnectionEntry};
+use crate::sockets::upstream::{ConnectError, UpstreamEntry};
 use crate::transport::{self};
 
 /// The way to a client's broker.
@@ -34,8 +34,7 @@ pub(super) type DialFuture<'a, B> =
 /// A connection to the broker.
 pub(in crate::relay) struct BrokerConnection<B> {
     pub(in crate::relay) broker: B,
-    /// Registers the connection as one of sizegate's own.
-    pub(in crate::relay) entry: Option<Box<OwnConnectionEntry>>,
+    pub(in crate::relay) entry: Option<Box<UpstreamEntry>>,
 }
 
 /// Dials the broker until it answers or `--connect-timeout` expires. The client waits: most broker

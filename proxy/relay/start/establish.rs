@@ -56,8 +56,11 @@ pub(in crate::relay) async fn establish<S: Socket>(
                 record_failure(shared, broker, &error);
                 let reason = error.reason();
                 match &error {
-                    ConnectError::Unreachable(cause) if error.lacks_ports() => {
-                        warn!(connection, %peer, %broker, error = %cause, "local ports exhausted");
+                    ConnectError::NoLocalPort => {
+                        warn!(connection, %peer, %broker, %error, "local ports exhausted");
+                    }
+                    ConnectError::SourceBlocked(source) => {
+                        warn!(connection, %peer, %broker, %source, %error, "source address blocked");
                     }
                     _ => warn!(connection, %peer, %broker, reason, %error, "broker unreachable"),
                 }
@@ -96,6 +99,7 @@ async fn connect<S: Socket>(
     let result = tokio::select! {
         biased;
         result = dial.begin(waited) => result,
+        never = pump.login.give_way_while_dialling(&mut pump.parts) => match never {},
         () = shutdown => {
             pump.parts.end_without_broker(Ending::ours(Reason::Drain));
             return None;

@@ -8,12 +8,14 @@ use std::task::Poll;
 use std::time::Duration;
 
 use gate::protocols::{OnUnknown, Opaque, Opening, ProtocolChoice};
-use gate::{Ending, Gate, PerSide, Reason, Side, SocketFacts};
+use gate::{BrokerView, Ending, Gate, PerSide, Reason, Side, SocketFacts};
 use policy::Mode;
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
-use super::detect::{Detection, detect, is_unknown_to_all, may_be_amqp, may_carry_messages};
+use super::detect::{
+    Detection, detect, is_unknown_to_all, may_be_amqp, may_carry_messages, may_log_in_to_rabbitmq,
+};
 use super::dial_and_retry::{BrokerConnection, Dial, broker_lost};
 use super::handshake::{Handshake, HandshakeMemory, SMALL_BUFFER};
 use crate::relay::Relay;
@@ -50,15 +52,26 @@ pub(in crate::relay) async fn start_relay<'a, S: Socket + Send + 'a>(
 
     let mut dial = Some(dial);
     let mut dialled = None;
+    let mut treatment = Treatment::Close;
     let first_bytes = async {
-        tokio::select! {
+        let (protocol, gate) = tokio::select! {
             biased;
-            greeted = detect_protocol(shared, &mut client, &mut source, opening, sockets) => greeted,
+            greeted = detect_protocol(shared, &mut client, &mut source, opening, sockets) => greeted?,
             () = await_greeting(shared, &mut dial, &mut dialled, &mut greeting),
                 if !sockets.is_remote => {
-                Ok((None, Opaque::new(opening) as Box<dyn Gate>))
+                (None, Opaque::new(opening) as Box<dyn Gate>)
             }
+        };
+
+        let is_guarded = protocol.is_none()
+            && shared.flags.on_unknown == OnUnknown::Close
+            && sockets.broker_view == BrokerView::Undialled
+            && may_log_in_to_rabbitmq(source.input());
+        if is_guarded && Box::pin(is_on_loopback(&mut dial, &mut dialled)).await {
+            treatment = Treatment::CloseAsGuest;
+            return Err(Ending::by(Side::Client, Reason::UnknownProtocol));
         }
+        Ok((protocol, gate))
     };
     let greeted = shared
         .within_handshake(&mut handshake, pin!(first_bytes))
@@ -68,7 +81,7 @@ pub(in crate::relay) async fn start_relay<'a, S: Socket + Send + 'a>(
         Ok(greeted) => greeted,
         Err(ending) => {
             match ending.reason {
-                Reason::UnknownProtocol => log_unknown(&record, source.input(), OnUnknown::Close),
+                Reason::UnknownProtocol => log_unknown(&record, source.input(), treatment),
                 Reason::WebSocket => {
                     let (connection, peer) = record.client();
                     let error = "malformed WebSocket frame, or a text frame";
@@ -96,7 +109,7 @@ pub(in crate::relay) async fn start_relay<'a, S: Socket + Send + 'a>(
             record.incident(Incident::UncheckedWebSocket, None)
         }
         None if shared.flags.on_unknown == OnUnknown::Close && !is_http_check(source.input()) => {
-            log_unknown(&record, source.input(), OnUnknown::Forward);
+            log_unknown(&record, source.input(), Treatment::Forward);
         }
         None => {}
     }
@@ -119,8 +132,29 @@ pub(in crate::relay) async fn start_relay<'a, S: Socket + Send + 'a>(
     })
 }
 
-/// Logs a client with an unknown protocol that is closed, or forwarded only because no limit is enforced.
-fn log_unknown(record: &ConnectionRecord, first_bytes: &[u8], treatment: OnUnknown) {
+/// What becomes of a client with an unknown protocol, unless the operator has chosen to forward it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Treatment {
+    Close,
+    /// No limit is enforced, but the broker might take this remote client for a local `guest`.
+    CloseAsGuest,
+    /// No limit is enforced.
+    Forward,
+}
+
+/// Dials the broker, because only that shows where its name leads.
+async fn is_on_loopback<S: Socket>(
+    dial: &mut Option<Dial<'_, S>>,
+    dialled: &mut Option<Box<Result<BrokerConnection<S>, ConnectError>>>,
+) -> bool {
+    let dial = dial
+        .take()
+        .expect("only a forwarded greeting dials earlier");
+    let result = dialled.insert(Box::new(dial.begin(Duration::ZERO).await));
+    (result.as_ref().as_ref()).is_ok_and(|connection| connection.broker.loopback_ends().peer)
+}
+
+fn log_unknown(record: &ConnectionRecord, first_bytes: &[u8], treatment: Treatment) {
     let (connection, peer) = record.client();
     let looks_like = looks_like(first_bytes);
     let remedy = match looks_like {
@@ -132,8 +166,13 @@ fn log_unknown(record: &ConnectionRecord, first_bytes: &[u8], treatment: OnUnkno
     };
 
     let (action, hint) = match treatment {
-        OnUnknown::Close => ("close", remedy.map(str::to_owned)),
-        OnUnknown::Forward => {
+        Treatment::Close => ("close", remedy.map(str::to_owned)),
+        Treatment::CloseAsGuest => {
+            let hint = "a broker on loopback may admit this remote client as guest, and sizegate cannot read its login; \
+                        let a tls:// listener end its TLS, or add --on-unknown forward or --all-clients-local";
+            ("close", Some(hint.to_owned()))
+        }
+        Treatment::Forward => {
             let warning = "an enforced limit will close such a client";
             let hint = remedy.map_or(warning.to_owned(), |remedy| format!("{warning}; {remedy}"));
             ("forward", Some(hint))
@@ -145,8 +184,8 @@ fn log_unknown(record: &ConnectionRecord, first_bytes: &[u8], treatment: OnUnkno
         format!("{looks_like}: {hint}")
     });
     match treatment {
-        OnUnknown::Close => record.list(ClientRejected, &format!("unknown protocol: {text}")),
-        OnUnknown::Forward => record.list(UnknownForwarded, &text),
+        Treatment::Forward => record.list(UnknownForwarded, &text),
+        _ => record.list(ClientRejected, &format!("unknown protocol: {text}")),
     }
 }
 

@@ -3,6 +3,7 @@
 //! Three things can hold it up or end it: the limits of the `handshake`, the rules of its `admission`, and the `takeover`
 //! of the client's earlier connection. This file lets them act in each turn, and frees each one that is no longer needed.
 
+use std::convert::Infallible;
 use std::future::poll_fn;
 use std::task::{Context, Poll};
 
@@ -54,6 +55,21 @@ impl Login {
                 .wait(&parts.shared, &mut *parts.gate, &mut parts.record)
                 .await;
         }
+    }
+
+    /// Lets other logins pass that need not wait for this one's dial. Never returns.
+    pub(super) async fn give_way_while_dialling<S: Socket>(
+        &mut self,
+        parts: &mut ConnectionParts<S>,
+    ) -> Infallible {
+        // A login that begins to wait wakes this task.
+        poll_fn(|_| {
+            if let Some(takeover) = &mut self.takeover {
+                takeover.look_while_dialling(parts);
+            }
+            Poll::Pending
+        })
+        .await
     }
 
     /// Applies the rules in force, at the start of a connection and after each reload.
@@ -165,9 +181,8 @@ impl Login {
     /// Gives the login its position among those of its client, unless it has one.
     fn register<S: Socket>(&mut self, cx: &Context<'_>, parts: &mut ConnectionParts<S>) {
         if self.takeover.is_none() {
-            let read = parts.directions.of(Side::Client).received();
-            self.takeover =
-                Takeover::register(cx, &parts.shared, &*parts.gate, &parts.record, read);
+            let len = parts.directions.of(Side::Client).login_len(&*parts.gate);
+            self.takeover = Takeover::register(cx, &parts.shared, &*parts.gate, &parts.record, len);
         }
     }
 

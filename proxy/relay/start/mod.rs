@@ -149,7 +149,7 @@ pub(super) async fn start_client(
             let timeout = || route.timeout_error();
             let connected = dial_again(&context, &dialled.broker, waited, attempt, timeout).await?;
             let broker = connected.stream;
-            let entry = connected.entry.map(Box::new);
+            let entry = connected.entry;
             Ok(BrokerConnection { broker, entry })
         });
         match for_broker {

@@ -10,7 +10,8 @@
 //! behind its login would otherwise replace its own next connection.
 //!
 //! A login without a client id may replace the last such connection of its user, or may be that of a neighbour. So it waits
-//! only for one from its own IP address, and only for the messages that were on their way when it came.
+//! only for one from its own IP address that has left, or whose bytes sizegate still has to read, and only for the messages
+//! that were on their way when it came. A wait for a quiet neighbour would chain all logins of a pool.
 //!
 //! Anybody can send a name. So until the broker has accepted a connection, it replaces no entry of an accepted one, and
 //! delays only logins with its own address and credentials. Those have to wait, because some clients publish and leave
@@ -45,8 +46,8 @@ pub(in crate::relay) struct Takeover {
     has_released_backlog: bool,
     /// None if the client has an id.
     backlog: Option<Backlog>,
-    /// The client's bytes that had been read at its login.
-    read_at_login: u64,
+    /// The length of its CONNECT.
+    login_len: u64,
 }
 
 /// How far a connection without a client id has come with the messages for which a login waits.
@@ -61,8 +62,6 @@ enum Backlog {
         next: u32,
         until: Instant,
     },
-    /// The client went on at this time.
-    Passed(Instant),
 }
 
 impl Takeover {
@@ -72,7 +71,7 @@ impl Takeover {
         shared: &Relay,
         gate: &dyn Gate,
         record: &ConnectionRecord,
-        read_at_login: u64,
+        login_len: u64,
     ) -> Option<Self> {
         let credentials = gate.takeover_credentials()?;
         let registry = &shared.services.pending_clients.logins;
@@ -95,7 +94,7 @@ impl Takeover {
             last_forwarded: None,
             has_released_backlog: false,
             backlog: names.client.is_none().then_some(Backlog::Unawaited),
-            read_at_login,
+            login_len,
         })
     }
 
@@ -154,6 +153,16 @@ impl Takeover {
         }
     }
 
+    /// Call this while the broker is dialled. Otherwise the logins of a pool would dial one after the other.
+    pub(in crate::relay) fn look_while_dialling<S: Socket>(
+        &mut self,
+        parts: &mut ConnectionParts<S>,
+    ) {
+        if self.is_awaited() && self.backlog.is_some() && self.has_sent_only_its_login(parts) {
+            self.give_way();
+        }
+    }
+
     /// Whether a login waits for this connection.
     #[inline]
     pub(in crate::relay) fn is_awaited(&self) -> bool {
@@ -202,44 +211,55 @@ impl Takeover {
         self.backlog = self.backlog.and(Some(Backlog::Unawaited));
     }
 
-    /// Whether a client without an id has had no message under way, or has gone on to later ones.
+    fn has_sent_only_its_login<S: Socket>(&self, parts: &mut ConnectionParts<S>) -> bool {
+        let directions = &mut parts.directions;
+        let client = directions.socket(Side::Client);
+        client.is_some_and(|client| client.unread() == 0)
+            && directions.of(Side::Client).received() == self.login_len
+            && !directions.is_client_within_record()
+    }
+
+    /// Whether a client without an id has no message under way, or has gone on to later ones.
     fn is_backlog_over<S: Socket>(&mut self, parts: &mut ConnectionParts<S>, now: Instant) -> bool {
-        let (is_accepted, directions) = (self.is_accepted(), &mut parts.directions);
-        let Some((backlog, client)) = self.backlog.zip(directions.socket(Side::Client)) else {
+        let Some((backlog, client)) = self.backlog.zip(parts.directions.socket(Side::Client))
+        else {
             return false;
         };
-        let (unread, has_left) = (client.unread(), client.disconnect_reason().is_some());
+        let unread = client.unread();
         let patience = MIN_SILENCE + 2 * client.status().round_trip;
-        let (sent, is_within_message) = (
-            directions.sent_messages,
-            directions.is_client_within_frame(),
-        );
+        let has_left =
+            client.disconnect_reason().is_some() || parts.gate.info().closed_by.is_some();
+        if self.has_sent_only_its_login(parts) {
+            return true;
+        }
+        if has_left {
+            return false;
+        }
+
+        let directions = &mut parts.directions;
+        let sent = directions.sent_messages;
+        let is_within_message = directions.is_client_within_frame();
         let from_client = directions.of(Side::Client);
-        let (read, is_drained) = (
-            from_client.received(),
-            from_client.awaits() == Awaited::Input,
-        );
-        let is_silent =
-            read == self.read_at_login && sent == 0 && unread == 0 && !is_within_message;
-        if is_silent || has_left {
-            return is_silent;
+        let read = from_client.received();
+        let is_drained = from_client.awaits() == Awaited::Input;
+        if unread == 0 && is_drained && !is_within_message {
+            return true;
         }
 
         self.backlog = Some(match backlog {
             Backlog::Unawaited => Backlog::Arrived(read + unread),
-            Backlog::Arrived(end) if is_accepted && (read > end || read == end && is_drained) => {
+            Backlog::Arrived(end)
+                if self.is_accepted() && (read > end || read == end && is_drained) =>
+            {
                 Backlog::Read {
                     next: sent.wrapping_add(if is_within_message { 1 } else { 2 }),
                     until: now + patience,
                 }
             }
-            Backlog::Read { next, until }
-                if sent.wrapping_sub(next).cast_signed() >= 0 || now >= until && is_drained =>
-            {
-                Backlog::Passed(now)
+            Backlog::Arrived(_) => backlog,
+            Backlog::Read { next, until } => {
+                return sent.wrapping_sub(next).cast_signed() >= 0 || now >= until && is_drained;
             }
-            Backlog::Passed(since) => return now >= since + READ_TIME,
-            _ => backlog,
         });
         false
     }

@@ -11,7 +11,6 @@ use std::time::Duration;
 use gate::GuestLogins;
 use prometheus::IntGauge;
 use tokio::sync::Notify;
-use tokio::sync::futures::Notified;
 use tokio::time::Instant;
 
 use super::cuts::Cuts;
@@ -30,7 +29,8 @@ pub(crate) struct BrokerStates {
     served: Mutex<BTreeSet<(Arc<str>, &'static str)>>,
     /// The listeners that refuse connections, each with the reason.
     closed_ports: Mutex<BTreeMap<SocketAddr, String>>,
-    signs_of_outage: Notify,
+    /// Only for the brokers whose listeners can close.
+    signs_of_outage: Mutex<BTreeMap<String, Arc<Notify>>>,
     limits: BrokerLimits,
     cuts: Cuts,
 }
@@ -42,6 +42,8 @@ pub(crate) struct BrokerState {
     pub(crate) is_up: Option<bool>,
     /// Whether it has called itself RabbitMQ.
     pub(crate) is_rabbitmq: bool,
+    /// Whether it takes remote clients for local ones, whatever their source address.
+    pub(crate) trusts_all: bool,
     /// The logins that it has accepted from an address that is not loopback, since it was last down.
     remote_guests: GuestLogins,
     /// The latest answer of [`BrokerStates::belongs_to_rabbitmq`], and its time.
@@ -64,7 +66,7 @@ impl BrokerStates {
             gauge,
             served: Mutex::default(),
             closed_ports: Mutex::default(),
-            signs_of_outage: Notify::new(),
+            signs_of_outage: Mutex::default(),
             limits: BrokerLimits::default(),
             cuts: Cuts::default(),
         }
@@ -146,6 +148,13 @@ impl BrokerStates {
         states.get(broker).is_some_and(|state| state.is_rabbitmq)
     }
 
+    /// Records [`BrokerState::trusts_all`]. Returns whether that has become true.
+    pub(crate) fn set_trusts_all(&self, broker: &str, trusts_all: bool) -> bool {
+        let mut states = lock(&self.states);
+        let state = states.get_mut(broker);
+        state.is_some_and(|it| !std::mem::replace(&mut it.trusts_all, trusts_all) && trusts_all)
+    }
+
     pub(crate) fn accepted_remote_guest(&self, broker: &str, login: GuestLogins) {
         if let Some(state) = lock(&self.states).get_mut(broker) {
             state.remote_guests = state.remote_guests.and(login);
@@ -181,10 +190,7 @@ impl BrokerStates {
         state.last_client = Some(Instant::now());
         match result {
             Ok(_) => state.last_reached = state.last_client,
-            Err(_) => {
-                state.last_missed = state.last_client;
-                self.report_sign_of_outage();
-            }
+            Err(_) => state.last_missed = state.last_client,
         }
 
         // With other brokers, a success may also let an abandoned one be forgotten.
@@ -213,15 +219,17 @@ impl BrokerStates {
         lock(&self.states).get(broker)?.last_missed
     }
 
-    /// Reports that some broker has ended a connection, or failed a client's attempt.
+    /// Reports that a broker has ended a connection, or has failed an attempt of a client or a probe.
     #[cold]
-    pub(crate) fn report_sign_of_outage(&self) {
-        self.signs_of_outage.notify_waiters();
+    pub(crate) fn report_sign_of_outage(&self, broker: &str) {
+        if let Some(signs) = lock(&self.signs_of_outage).get(broker) {
+            signs.notify_one();
+        }
     }
 
-    /// Completes at the first sign after this call, even if it is awaited only later.
-    pub(crate) fn next_sign_of_outage(&self) -> Notified<'_> {
-        self.signs_of_outage.notified()
+    /// Wakes the one task that watches a broker. A sign is kept until that task waits again.
+    pub(crate) fn signs_of_outage(&self, broker: String) -> Arc<Notify> {
+        Arc::clone(lock(&self.signs_of_outage).entry(broker).or_default())
     }
 
     /// Records why a listener refuses connections. Returns whether it was open until now.
@@ -288,8 +296,9 @@ impl BrokerStates {
             state.was_ever_up |= result.is_ok();
         }
 
-        if result.is_ok() {
-            states.retain(|_, state| !state.is_abandoned());
+        match result {
+            Ok(_) => states.retain(|_, state| !state.is_abandoned()),
+            Err(_) => self.report_sign_of_outage(broker),
         }
         let learned = states.iter().filter(|(_, state)| !state.is_configured);
         if learned.clone().count() > MAX_LEARNED

@@ -1,4 +1,4 @@
-//! How a connection learns of new limits and of the shutdown.
+//! How a connection learns of new limits, of a lost source address and of the shutdown.
 //!
 //! Each turn of a connection begins with a look at the number of notices, so a notice applies to the next message. An idle
 //! connection has to be woken for that look. If 100,000 were woken at once, each message would wait behind all of them, so

@@ -71,6 +71,10 @@ pub(crate) fn report_notice(
                 why, metrics, traffic, fields,
             )));
         }
+        Notice::Surplus { what, is_dropped } => {
+            let action = if *is_dropped { "drop" } else { "forward" };
+            connection_line!(warn, fields, error = &**what, action, "surplus bytes");
+        }
         Notice::Unblocked => {
             if let Some(blocked) = state.blocked.take() {
                 blocked.unblock(fields);

@@ -132,7 +132,8 @@ declare_flags! {
     mqtt_vhost: VhostSource,
 
     /// the largest packet that is not a message (CONNECT, SUBSCRIBE and the like); auto is 128Ki, and lets an
-    /// accepted client's SUBSCRIBE and the like be as large as its messages [default: auto]
+    /// accepted client's SUBSCRIBE and the like have 1Mi, or be as large as its messages
+    /// [default: auto]
     #[argh(option, arg_name = "SIZE|auto", default = "values::AUTO_CONTROL_SIZE", from_str_fn(values::control_size))]
     max_control_size: ByteSize,
 

@@ -3,7 +3,7 @@
 //! They are logged at the start and at each reload, and printed by `--check`. Each function finds one kind.
 
 use std::cell::LazyCell;
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -171,7 +171,6 @@ pub(super) fn find(line: &CommandLine, rules: &Rules, policy: &Policy) -> Vec<Wa
     if limits.mode == Mode::Enforce {
         warnings.extend(review.auto_ack());
         warnings.extend(review.delivery_limit(rules));
-        warnings.extend(review.equal_limits());
         warnings.extend(review.prefetched());
     }
     warnings.extend(review.exemptions_for_all());
@@ -411,20 +410,6 @@ impl Review<'_> {
         ))
     }
 
-    fn equal_limits(&self) -> Option<Warning> {
-        let send = limits(&self.limits.send, &self.limits.send_rules);
-        let send: BTreeSet<u64> = send.map(|limit| limit.size.0).collect();
-        let receive = self.amqp_receive_limits().find(|limit| {
-            let below = send.range(..=limit.size.0).next_back();
-            below.is_some_and(|send| limit.size.0 - send < ADDED_BY_RABBITMQ)
-        })?;
-        self.allows("amqp10").then_some(Warning::effect(
-            &receive.rule,
-            "RabbitMQ adds about 53 bytes to an AMQP 1.0 message, so equal limits discard \
-                   accepted messages; make the receive limit 1Ki larger than the send limit",
-        ))
-    }
-
     fn prefetched(&self) -> Option<Warning> {
         let applies = self.allows("amqp10") && self.flags.presettled == Presettled::Unsettled;
         applies.then_some(Warning::effect(
@@ -457,5 +442,3 @@ const NO_EFFECT: &str = "rule may not apply";
 const MIN_SAFE_CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// The most warnings in the log for one configuration.
 const MAX_LOGGED: usize = 50;
-/// The bytes that RabbitMQ adds to an AMQP 1.0 message with a short address.
-const ADDED_BY_RABBITMQ: u64 = 53;

@@ -52,6 +52,10 @@ impl ClosablePort {
         self.address
     }
 
+    pub(crate) fn is_open(&self) -> bool {
+        *self.is_open.borrow()
+    }
+
     /// Returns a socket and the state of the port for each thread.
     pub(crate) fn share(&self) -> io::Result<Vec<(TcpListener, PortState)>> {
         let state = PortState(Some(self.is_open.subscribe()));
@@ -63,7 +67,7 @@ impl ClosablePort {
 
     /// Refuses further connections. Clients in the kernel's queue are reset, as by a broker that stops.
     pub(crate) fn close(&self) -> io::Result<()> {
-        if !*self.is_open.borrow() {
+        if !self.is_open() {
             return Ok(());
         }
         for socket in self.sockets.iter().map(SockRef::from) {
@@ -96,7 +100,7 @@ impl ClosablePort {
     }
 
     pub(crate) fn open(&self) -> io::Result<()> {
-        if *self.is_open.borrow() {
+        if self.is_open() {
             return Ok(());
         }
         // Each `listen` checks the options of all sockets of the port, also of clients that are still connected.

@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use gate::{Ending, PerSide, Reason, Side};
 
-use super::Route;
+use super::{Route, is_on_loopback};
+use crate::settings::cli::Upstream;
 use crate::sockets::listen::looks_like;
 
 /// How sizegate connects a client to its broker.
@@ -18,6 +19,8 @@ pub(crate) struct BrokerLeg {
     pub(crate) broker: String,
     uses_tls: bool,
     sends_proxy_header: bool,
+    /// None unless its route keeps remote clients from seeming local.
+    guarded: Option<Upstream>,
 }
 
 /// What a broker did instead of answering.
@@ -42,7 +45,16 @@ impl BrokerLeg {
             broker: broker.to_string(),
             uses_tls: route.tls.is_some(),
             sends_proxy_header: route.proxy_header.is_some(),
+            guarded: (route
+                .destination
+                .upstream()
+                .filter(|_| route.has_remote_clients))
+            .cloned(),
         })
+    }
+
+    pub(crate) fn leads_remote_clients_to_loopback(&self) -> bool {
+        self.guarded.as_ref().is_some_and(is_on_loopback)
     }
 
     /// The leg that all clients of a route share; none if each has an original destination of its own.
@@ -228,6 +240,7 @@ mod tests {
             (proxied, b"AMQP\0\0\0\0", V091, Broker, None),
         ] {
             let leg = BrokerLeg {
+                guarded: None,
                 broker: String::new(),
                 uses_tls: false,
                 sends_proxy_header,

@@ -27,12 +27,15 @@ use tokio::net::TcpStream;
 use tokio_rustls::rustls::{self, AlertDescription, ClientConfig};
 
 pub(crate) use mismatch::{BrokerLeg, FIRST_BYTES};
-pub(crate) use own::{OwnConnectionEntry, OwnConnections};
+pub(crate) use own::OwnConnections;
 pub(crate) use probe::BrokerProbes;
 pub(crate) use refuse_while_down::BrokerWatch;
+pub(crate) use source::Sources;
 
+use self::own::OwnConnectionEntry;
 use self::resolve::BrokerName;
-use self::socket::{DialPurpose, NoLocalPort, open};
+use self::socket::DialPurpose;
+use self::source::{BorrowedAddress, Opened};
 use self::tls::connect_tls;
 use crate::services::memory::ClientCost;
 use crate::settings::cli::Upstream;
@@ -55,6 +58,10 @@ pub(crate) struct Route {
     pub tls: Option<UpstreamTls>,
     /// The open connections to brokers, to detect loops. Only [`Destination::Original`] needs them.
     pub own: Arc<OwnConnections>,
+    /// Whether clients can come from other hosts, and are not to be treated as local ones.
+    pub has_remote_clients: bool,
+    /// Shared by all routes.
+    pub sources: Arc<Sources>,
 }
 
 impl Route {
@@ -97,8 +104,22 @@ impl Route {
 pub(crate) struct Connected {
     /// The stream, ready for the client's bytes.
     pub stream: SocketStream,
-    /// Registers the connection as one of sizegate's own. Drop it before the stream.
-    pub entry: Option<OwnConnectionEntry>,
+    /// Drop it before the stream. Most connections have none.
+    pub entry: Option<Box<UpstreamEntry>>,
+}
+
+/// Keeps a connection to a broker in the tables that all connections share.
+#[derive(Debug)]
+pub(crate) struct UpstreamEntry {
+    _own: Option<OwnConnectionEntry>,
+    borrowed: Option<Arc<BorrowedAddress>>,
+}
+
+impl UpstreamEntry {
+    /// Whether the host has lost the address from which the connection comes.
+    pub(crate) fn has_lost_source(&self) -> bool {
+        self.borrowed.as_ref().is_some_and(|it| it.is_lost())
+    }
 }
 
 /// Connects a client to its broker, and passes on what is known about the TLS and the socket of the client. If it is
@@ -112,13 +133,25 @@ pub(crate) async fn connect(
 ) -> Result<Connected, ConnectError> {
     let remote_at = is_remote.then_some(origin.hop.to.ip());
     let purpose = DialPurpose::Traffic { sizes, remote_at };
-    let (broker, entry) = match &route.destination {
-        Destination::Upstream(upstream) => (connect_to_any(upstream, purpose).await?, None),
+    let (opened, own) = match &route.destination {
+        Destination::Upstream(upstream) => {
+            let opened = connect_to_any(&route.sources, upstream, purpose).await?;
+            (opened, None)
+        }
         Destination::Original => {
-            let (broker, entry) = connect_to_original(origin.hop, &route.own, purpose).await?;
-            (broker, Some(entry))
+            let (opened, own) = connect_to_original(route, origin.hop, purpose).await?;
+            (opened, Some(own))
         }
     };
+    let (broker, borrowed) = (opened.stream, opened.borrowed);
+    let has_entry = own.is_some() || borrowed.is_some();
+    let entry = has_entry.then(|| {
+        Box::new(UpstreamEntry {
+            _own: own,
+            borrowed,
+        })
+    });
+
     let config = |tls: &BrokerTls| tls.for_client(client.certificate.as_ref());
     let stream = negotiate(route, broker, origin, &client.fields, config).await?;
     Ok(Connected { stream, entry })
@@ -153,39 +186,53 @@ async fn negotiate(
 /// Connections are registered before any data is sent, and a client that gets here has sent data. So a
 /// connection of sizegate itself is always found.
 async fn connect_to_original(
+    route: &Route,
     hop: Hop,
-    own: &Arc<OwnConnections>,
     purpose: DialPurpose,
-) -> Result<(TcpStream, OwnConnectionEntry), ConnectError> {
-    if own.contains(hop) {
+) -> Result<(Opened, OwnConnectionEntry), ConnectError> {
+    if route.own.contains(hop) {
         return Err(ConnectError::Loop);
     }
-    let broker = open(hop.to, purpose).await?;
-    let from = broker.local_addr().map_err(ConnectError::Unreachable)?;
-    let entry = own.register(Hop {
-        from: canonical(from),
+    let opened = route.sources.open(hop.to, purpose).await?;
+    let entry = route.own.register(Hop {
+        from: canonical(opened.stream.local_addr()?),
         to: hop.to,
     });
-    Ok((broker, entry))
+    Ok((opened, entry))
 }
 
 /// Tries each address of a broker until one accepts the connection.
 async fn connect_to_any(
+    sources: &Sources,
     upstream: &Upstream,
     purpose: DialPurpose,
-) -> Result<TcpStream, ConnectError> {
+) -> Result<Opened, ConnectError> {
     if let Ok(ip) = upstream.host.parse() {
-        return open(SocketAddr::new(ip, upstream.port), purpose).await;
+        let address = SocketAddr::new(ip, upstream.port);
+        return sources.open(address, purpose).await;
     }
     let open_any = |mut addresses: Vec<SocketAddr>| {
-        // `localhost` has two addresses, and many hosts have no IPv6 address besides loopback.
         if let Some(dialled) = purpose.remote_at() {
-            addresses.sort_by_cached_key(|&address| source::lacks_source(address, dialled));
+            sources.sort_for_remote(&mut addresses, dialled);
         }
-        stagger::first_connected(addresses, move |address| open(address, purpose))
+        stagger::first_connected(addresses, move |address| sources.open(address, purpose))
     };
     // Boxed, so that a client of a broker without a name does not pay for this state.
     Box::pin(BrokerName::of(upstream).connect(purpose, open_any)).await
+}
+
+/// The addresses of a broker, without a look-up.
+fn known_addresses(upstream: &Upstream) -> Option<Vec<SocketAddr>> {
+    match upstream.host.parse() {
+        Ok(ip) => Some(vec![SocketAddr::new(ip, upstream.port)]),
+        Err(_) => BrokerName::of(upstream).last_known(),
+    }
+}
+
+/// Whether all known addresses of a broker are on loopback.
+fn is_on_loopback(upstream: &Upstream) -> bool {
+    let is_loopback = |address| source::loopback_behind(address).is_some();
+    known_addresses(upstream).is_some_and(|known| known.into_iter().all(is_loopback))
 }
 
 /// The reason why a broker could not be reached.
@@ -203,6 +250,18 @@ pub(crate) enum ConnectError {
     /// The broker did not answer within `--connect-timeout`.
     #[error("the broker does not answer")]
     Timeout,
+    /// All ephemeral ports towards the broker are in use.
+    #[error(
+        "all ephemeral ports of this host towards the broker are in use: widen \
+         net.ipv4.ip_local_port_range, or give the broker's name further addresses"
+    )]
+    NoLocalPort,
+    /// The broker's port is open for its own address, but not for this source.
+    #[error(
+        "the broker is up, but a firewall stops the source address {0}: let all of 127.0.0.0/8 reach the broker, \
+         or add --all-clients-local"
+    )]
+    SourceBlocked(IpAddr),
     /// The client is one of sizegate's own connections to the broker.
     #[error(
         "loop: a connection of sizegate to the broker was redirected back to sizegate; \
@@ -212,6 +271,15 @@ pub(crate) enum ConnectError {
     /// The TLS handshake failed, or the broker ended TLS before it sent any data.
     #[error("TLS with the broker failed: {0}")]
     Tls(HandshakeError),
+}
+
+impl From<io::Error> for ConnectError {
+    fn from(error: io::Error) -> Self {
+        match error.kind() {
+            io::ErrorKind::ConnectionRefused => Self::Refused(error),
+            _ => Self::Unreachable(error),
+        }
+    }
 }
 
 impl ConnectError {
@@ -242,21 +310,16 @@ impl ConnectError {
         )
     }
 
-    /// Whether this host has no ephemeral port left for the connection.
-    pub(crate) fn lacks_ports(&self) -> bool {
-        matches!(self, Self::Unreachable(error) if error.get_ref().is_some_and(|it| it.is::<NoLocalPort>()))
-    }
-
-    /// Whether this host lacks ports or descriptors, which says nothing about the broker.
+    /// Whether this host lacks ports or descriptors, or stops a source, which says nothing about the broker.
     pub(crate) fn is_local(&self) -> bool {
-        let Self::Unreachable(error) = self else {
-            return false;
-        };
-        self.lacks_ports()
-            || matches!(
+        match self {
+            Self::NoLocalPort | Self::SourceBlocked(_) => true,
+            Self::Unreachable(error) => matches!(
                 Errno::from_io_error(error),
                 Some(Errno::MFILE | Errno::NFILE)
-            )
+            ),
+            _ => false,
+        }
     }
 
     /// The value of the `reason` label and log field.
@@ -264,7 +327,7 @@ impl ConnectError {
         match self {
             Self::Resolve(_) => "resolve",
             Self::Refused(_) => "refused",
-            Self::Unreachable(_) if self.lacks_ports() => "other",
+            Self::NoLocalPort | Self::SourceBlocked(_) => "other",
             Self::Unreachable(_) => "unreachable",
             Self::Timeout => "timeout",
             Self::Loop => "loop",

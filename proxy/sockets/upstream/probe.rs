@@ -19,9 +19,8 @@ use tokio_rustls::rustls::client::{ResolvesClientCert, Resumption};
 use tokio_rustls::rustls::sign::CertifiedKey;
 use tracing::{debug, info, warn};
 
-use super::resolve::BrokerName;
-use super::socket::{DialPurpose, open};
-use super::{ConnectError, Route, connect_to_any, negotiate, stagger};
+use super::socket::DialPurpose;
+use super::{ConnectError, Route, connect_to_any, known_addresses, negotiate, stagger};
 use crate::services::brokers::{BrokerState, BrokerStates};
 use crate::services::lock::lock;
 use crate::settings::cli::Upstream;
@@ -116,22 +115,17 @@ impl BrokerProbes {
         if !IS_LINUX || is_gvisor() {
             return false;
         }
-        let Some(addresses) = self.known_addresses(broker) else {
+        let Some((route, upstream)) = self.route_to(broker) else {
             return false;
         };
-        let check =
-            stagger::first_connected(addresses, |address| open(address, DialPurpose::PortCheck));
+        // A look-up can take longer than a restart. And if the name service fails, a refused dial by name would discard the
+        // address with which clients reconnect.
+        let Some(addresses) = known_addresses(&upstream) else {
+            return false;
+        };
+        let open = |address| route.sources.open(address, DialPurpose::PortCheck);
+        let check = stagger::first_connected(addresses, open);
         matches!(timeout(MAX_WAIT, check).await, Ok(Err(error)) if !error.is_local())
-    }
-
-    /// A look-up can take longer than a restart. And if the name service fails, a refused dial by name would discard the
-    /// address with which clients reconnect.
-    fn known_addresses(&self, broker: &str) -> Option<Vec<SocketAddr>> {
-        let (_, upstream) = self.route_to(broker)?;
-        match upstream.host.parse() {
-            Ok(ip) => Some(vec![SocketAddr::new(ip, upstream.port)]),
-            Err(_) => BrokerName::of(&upstream).last_known(),
-        }
     }
 
     /// Returns the histories of these brokers.
@@ -187,7 +181,7 @@ impl BrokerProbes {
         was_up: Option<bool>,
         history: &mut ProbeHistory,
     ) -> Option<Result<(), ConnectError>> {
-        let port_check = connect_to_any(upstream, DialPurpose::PortCheck);
+        let port_check = connect_to_any(&route.sources, upstream, DialPurpose::PortCheck);
         let port = timeout(self.connect_timeout, port_check).await;
         let port = port
             .unwrap_or_else(|_| Err(route.timeout_error()))
@@ -269,7 +263,9 @@ async fn handshake(
         sizes: Default::default(),
         remote_at: None,
     };
-    let broker = connect_to_any(upstream, purpose).await?;
+    let broker = connect_to_any(&route.sources, upstream, purpose)
+        .await?
+        .stream;
     let from = broker.local_addr().map_err(ConnectError::Unreachable)?;
     let to = broker.peer_addr().map_err(ConnectError::Unreachable)?;
     let origin = ClientOrigin {

@@ -43,10 +43,11 @@ pub(super) async fn first_connected<T, F: Future<Output = Result<T, ConnectError
         next = match timeout(DELAY, poll_fn(|cx| poll_any(&mut running, cx))).await {
             Ok((_, Ok(connected))) => return Ok(connected),
             Ok((address, Err(error))) => {
-                // Local ports run out only towards an address on which the broker listens, so that error is kept.
+                // Ports run out, and sources are blocked, only towards an address on which the broker listens, so that error
+                // is kept.
                 // A refusal says more than an address without a route, such as `::1` on a host without IPv6.
                 let is_refused = matches!(cause, ConnectError::Refused(_));
-                if !cause.lacks_ports() && (!is_refused || error.is_local()) {
+                if !cause.is_local() && (!is_refused || error.is_local()) {
                     cause = error;
                 }
                 failed.push_back(address);

@@ -88,6 +88,14 @@ impl Site {
 
         for (broker, state) in brokers.required() {
             checks.push(self.reachability(&broker, state, brokers, &problems));
+            if state.trusts_all && policy.options().local_users.is_empty() {
+                let text = format!(
+                    "{broker} is RabbitMQ before 4.2.6, which admits remote clients as any user in loopback_users; sizegate refuses only guest"
+                );
+                checks.push(CheckTopic::Logins.unknown(text).advise(
+                    "If there are further such users, name each in --local-user, or upgrade RabbitMQ.",
+                ));
+            }
             checks.extend(own_limit(&broker, brokers, policy, &rules));
             checks.extend(cuts(&broker, brokers));
         }

@@ -43,6 +43,8 @@ pub(super) struct Delivery {
     change: Option<Box<Rewrite>>,
     /// Payload bytes that this change removes.
     shortening: u64,
+    /// The broker's header and annotations, which a receive limit ignores.
+    envelope: u16,
     /// Whether its frames are dropped.
     is_refused: bool,
     /// Its outcome if it is refused.
@@ -79,6 +81,8 @@ impl Delivery {
     pub(super) fn set_change(&mut self, change: Option<Box<Rewrite>>) {
         let edit = change.as_ref().and_then(|it| it.edit.as_ref());
         self.shortening = edit.map_or(0, Edit::growth).min(0).unsigned_abs() as u64;
+        // They are an annotation, which must not be left out twice.
+        self.envelope = self.envelope.saturating_sub(self.shortening as u16);
         self.change = change;
         // A delivery that is sent to the broker unsettled remains settled for its sender, even if
         // `settled` is missing in later frames.
@@ -88,10 +92,18 @@ impl Delivery {
     /// Whether it is over its limit, or may turn out to be in a later frame than this first one.
     #[inline]
     pub(super) fn may_exceed(&self, first: &IncomingTransfer<'_>) -> bool {
-        let is_over = |limit: &Limit| !limit.allows(first.payload_len() as u64);
-        self.limit
-            .as_ref()
-            .is_some_and(|limit| !first.is_last() || is_over(limit))
+        self.limit.is_some() && (!first.is_last() || self.exceeds_with(first.payload_len() as u64))
+    }
+
+    /// Whether it would be over its limit at this size.
+    #[inline]
+    pub(super) fn exceeds_with(&self, size: u64) -> bool {
+        let judged = size.saturating_sub(self.envelope.into());
+        (self.limit.as_ref()).is_some_and(|limit| !limit.allows(judged))
+    }
+
+    pub(super) fn set_envelope(&mut self, len: u16) {
+        self.envelope = len;
     }
 
     pub(super) fn set_answer(&mut self, answer: RefusalOutcome) {
@@ -337,6 +349,6 @@ impl Delivery {
     fn exceeded(&self) -> Option<&Limit> {
         self.limit
             .as_ref()
-            .filter(|limit| !limit.allows(self.size()))
+            .filter(|_| self.exceeds_with(self.size()))
     }
 }

@@ -4,8 +4,8 @@
 //! than a SUBSCRIBE, a client that respects it cannot subscribe.
 
 use parsers::mqtt::{
-    FixedHeader, Version, assigned_client_id, check_connect, connect, connect_start,
-    has_shared_subscriptions, maximum_packet_size, packet_len, server_keep_alive,
+    Fault as PacketFault, FixedHeader, Version, assigned_client_id, check_connect, connect,
+    connect_start, has_shared_subscriptions, maximum_packet_size, packet_len, server_keep_alive,
     with_maximum_packet_size,
 };
 use policy::Action;
@@ -61,8 +61,11 @@ impl Connection {
         recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         self.client = Some(Client::unread(version));
-        let connect = connect(header, version, packet)?;
-        check_connect(header, version, packet)?;
+        let fields_end = match check_connect(header, version, packet) {
+            Err(PacketFault::SurplusBytes { at, .. }) => at,
+            checked => checked.map(|()| packet.len())?,
+        };
+        let connect = connect(header, version, packet.get(..fields_end).unwrap_or(packet))?;
         let client = self.client.insert(Client::new(version, &connect));
         log_in(&mut self.guard, &connect)?;
         self.guard.identify();
@@ -103,6 +106,9 @@ impl Connection {
         self.sides.broker.has_aliases = connect.topic_alias_maximum > 0;
         self.set_keep_alive(connect.keep_alive);
 
+        if fields_end < packet.len() {
+            self.pass_fields(header, packet, fields_end, recorder)?;
+        }
         self.guard.admitted(Side::Client, packet.len(), recorder);
         Ok(packet.len())
     }

@@ -2,7 +2,8 @@
 //!
 //! The topic and the length of a PUBLISH decide on it. If it is over its limit, it is dropped as it
 //! arrives, and answered after its last byte. This module reads control packets and packet identifiers.
-//! A client's fields have to end where their packet does. The receiver checks their values, and the policy holds the limits.
+//! A client's fields have to end within their packet, and `surplus` drops any bytes behind them. The receiver checks their
+//! values, and the policy holds the limits.
 //!
 //! `packets` reads each packet, and passes it to `handshake` or `publish`. `measure` finds the size and the verdict of a
 //! PUBLISH that may be refused, and `refuse` queues the answer. `ending` closes the connection.
@@ -25,6 +26,7 @@ mod publish;
 mod qos_2;
 mod refuse;
 mod releases;
+mod surplus;
 #[cfg(test)]
 mod tests;
 

@@ -13,7 +13,7 @@ impl PacedHandler for Connection {
     const PING: &'static [u8] = &[0xC0, 0];
 
     fn outline(&self, input: &[u8]) -> Outline {
-        use PacketType::{Pingreq, Puback, Pubcomp, Publish, Pubrec, Pubrel};
+        use PacketType::{Pingreq, Puback, Pubcomp, Publish, Pubrec, Pubrel, Reserved};
         if let Some(rest) = &self.sides.client.rest {
             return Outline::Part(rest.left());
         }
@@ -23,6 +23,8 @@ impl PacedHandler for Connection {
                 let role = match header.packet_type {
                     Publish => FrameRole::Message,
                     Pingreq | Puback | Pubrec | Pubrel | Pubcomp => FrameRole::Overtakes,
+                    // A stray zero belongs to the acknowledgement before it.
+                    Reserved if header.len == 1 => FrameRole::Overtakes,
                     _ => FrameRole::Other,
                 };
                 Outline::Frame(header.packet_len(), role)

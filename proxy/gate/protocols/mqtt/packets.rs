@@ -1,8 +1,8 @@
 //! Reads the next packet of a side. It leaves CONNECT and CONNACK to `handshake`, and a PUBLISH to `publish`.
 
 use parsers::mqtt::{
-    ControlFields, FixedHeader, PacketType, Version, common_publish, fixed_header, publish,
-    server_reference,
+    ControlFields, Fault as PacketFault, FixedHeader, PacketType, Version, common_publish,
+    fixed_header, publish, server_reference,
 };
 
 use super::client::Client;
@@ -14,6 +14,18 @@ use super::qos_2::BrokerQos2;
 use super::{Fault, Halt, Stage};
 use crate::contract::{BrokerLimit, LimitSign, Meter, Notice, Recorder, Side, VerdictKind};
 use crate::walk::{FrameHandler, MAX_AWAITED, arrived};
+
+/// How the fields of a client's control packet fit its length.
+#[derive(Clone, Copy, Debug)]
+enum FieldCheck {
+    Exact,
+    /// They end at this offset, before the packet does.
+    Surplus {
+        at: usize,
+    },
+    /// The packet is long, so these are checked as they arrive.
+    Unfinished(ControlFields),
+}
 
 impl Connection {
     /// Reads the first packets of `input`. Returns their length if they are forwarded unchanged.
@@ -141,12 +153,15 @@ impl Connection {
         if header.packet_type == P::Connect {
             return Err(Halt::Malformed(Fault::SecondConnect));
         }
+        if let [0, ..] = packet {
+            return self.stray_zeros(packet);
+        }
 
         // All fields are read before any state changes, because an incomplete packet is read again.
         let len = header.packet_len();
-        let unchecked = match (header.packet_type, header.remaining_length) {
+        let fields = match (header.packet_type, header.remaining_length) {
             // Most control packets are an acknowledgement with nothing but its identifier.
-            (P::Puback | P::Pubrec | P::Pubrel | P::Pubcomp, 2) => None,
+            (P::Puback | P::Pubrec | P::Pubrel | P::Pubcomp, 2) => FieldCheck::Exact,
             _ => self.check_fields(version, header, packet)?,
         };
 
@@ -166,7 +181,7 @@ impl Connection {
                     self.guard.max_control_size(),
                 ))?;
             }
-            P::Disconnect => reason = reason_code(header, packet)?,
+            P::Disconnect if version == Version::V5 => reason = reason_code(header, packet)?,
             _ => {}
         }
 
@@ -192,36 +207,42 @@ impl Connection {
             _ => {}
         }
 
-        let Some(fields) = unchecked else {
-            return Ok(len);
-        };
-        self.sides.client.rest = Some(Box::new(PacketRest::Control(fields)));
-        Ok(fields.checked())
+        match fields {
+            FieldCheck::Exact => Ok(len),
+            FieldCheck::Surplus { at } => self.pass_fields(header, packet, at, recorder),
+            FieldCheck::Unfinished(fields) => {
+                self.sides.client.rest = Some(Box::new(PacketRest::Control(fields)));
+                Ok(fields.checked())
+            }
+        }
     }
 
     /// Checks that the fields of a client's control packet end where the packet does. Of a long packet, it checks only
-    /// the head, and returns the fields that have to be checked as they arrive.
+    /// the head.
     #[inline(never)]
     fn check_fields(
         &self,
         version: Version,
         header: &FixedHeader,
         packet: &[u8],
-    ) -> Result<Option<ControlFields>, Halt> {
+    ) -> Result<FieldCheck, Halt> {
         let len = header.packet_len();
         let mut fields = arrived(ControlFields::new(header, version, packet)?)?;
         if fields.left() == 0 {
-            return Ok(None);
+            return Ok(FieldCheck::Exact);
         }
         if len > MAX_AWAITED.min(self.guard.max_control_size()) {
-            return Ok(Some(fields));
+            return Ok(FieldCheck::Unfinished(fields));
         }
 
         let packet = packet.get(..len).ok_or(Halt::NeedMore(len))?;
         while let Some(rest @ [_, ..]) = packet.get(fields.checked()..) {
-            arrived(fields.check_next(rest)?)?;
+            match fields.check_next(rest) {
+                Err(PacketFault::SurplusBytes { at, .. }) => return Ok(FieldCheck::Surplus { at }),
+                checked => arrived(checked?)?,
+            };
         }
-        Ok(None)
+        Ok(FieldCheck::Exact)
     }
 
     /// A packet from the broker other than PUBLISH.

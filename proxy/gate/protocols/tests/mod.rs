@@ -320,14 +320,37 @@ mod memory {
     }
 
     #[test]
+    fn a_subscribe_may_have_one_mebibyte_or_the_size_of_a_message() {
+        let subscribe = |filters| {
+            let filter = [wire::mqtt::text(&"t".repeat(1_021)), vec![0]].concat();
+            packet(0x82, &[vec![0, 1], filter.repeat(filters)].concat())
+        };
+        for (limit, filters, refused_by) in [
+            (100, 1_023, None),
+            (100, 1_024, Some(1 << 20)),
+            (2 << 20, 2_047, None),
+            (2 << 20, 2_048, Some(2 << 20)),
+        ] {
+            let terms = Terms::DEFAULT.limits([limit, 100]).is_control_auto(true);
+            let mut gate = ready(terms, "mqtt", Side::Client);
+            gate.feed(Side::Client, &subscribe(filters));
+            assert_eq!(gate.sent_to(Side::Broker).is_empty(), refused_by.is_some());
+            let limits = gate.log.reports.iter().map(|report| match report {
+                Report::ControlOversize(ControlExcess { limit, .. }) => *limit,
+                other => panic!("{other:?}"),
+            });
+            assert_eq!(Vec::from_iter(limits), Vec::from_iter(refused_by));
+        }
+    }
+
+    #[test]
     fn streamed_control_data_may_be_as_large_as_a_message_unless_the_size_is_given() {
         for (protocol, input) in streamed_controls() {
             let len = input.len() as u64;
             for (limit, is_auto, refused_by) in [
                 (len, true, None),
                 (0, true, None),
-                (len - 1, true, Some(len - 1)),
-                (100, true, Some(1_000)),
+                (100, true, None),
                 (len, false, Some(1_000)),
             ] {
                 let terms = Terms::DEFAULT.limits([limit, 100]).is_control_auto(is_auto);

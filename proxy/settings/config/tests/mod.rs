@@ -419,10 +419,6 @@ fn settings_that_can_lose_messages_cause_warnings() {
         ("--max-receive-size 1k --protocol mqtt", &[]),
         ("--max-receive-size 2k --max-message-size 1k", &["auto-ack"]),
         (
-            "--max-receive-size 1k --limit user:a=990",
-            &["auto-ack", "53 bytes"],
-        ),
-        (
             "--receive-limit user:a=1k --on-oversize detach",
             &["auto-ack", "quorum"],
         ),

@@ -1,7 +1,14 @@
 //! Keeps the ports of a broker's listeners closed while that broker is away (`--on-broker-down refuse`).
 //!
 //! One task for each broker checks its port, as a probe does, so the broker has nothing to log. `presence` decides what
-//! the checks mean, and this file decides when to check.
+//! the checks mean, and this file decides when to check:
+//!
+//! | the port is | on loopback | elsewhere |
+//! | --- | --- | --- |
+//! | open | twice a second, and after a sign of an outage | only after such a sign |
+//! | closed | each millisecond | soon at first, and then five times a second |
+//!
+//! Over a network, steady checks would cost traffic, fill logs and trip firewalls.
 
 mod presence;
 
@@ -9,12 +16,14 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
-use super::socket::{DialPurpose, open};
+use self::presence::{CHECK_PAUSE, Doubt};
+use super::socket::DialPurpose;
 use super::stagger::first_connected;
-use super::{ConnectError, Route, connect_to_any};
+use super::{ConnectError, Route, connect_to_any, is_on_loopback};
 use crate::services::brokers::BrokerStates;
 use crate::settings::cli::Upstream;
 use crate::sockets::listen::ClosablePort;
@@ -28,7 +37,11 @@ pub(crate) struct BrokerWatch {
     broker: String,
     ports: Vec<ClosablePort>,
     states: Arc<BrokerStates>,
-    connect_timeout: Duration,
+    signs_of_outage: Arc<Notify>,
+    /// How long the broker may be silent.
+    patience: Duration,
+    /// None while the ports are open.
+    closed_since: Option<Instant>,
 }
 
 impl BrokerWatch {
@@ -47,10 +60,12 @@ impl BrokerWatch {
                 None => watches.push(Self {
                     route,
                     broker: upstream.to_string(),
+                    signs_of_outage: states.signs_of_outage(upstream.to_string()),
                     upstream,
                     ports: vec![port],
                     states: Arc::clone(states),
-                    connect_timeout,
+                    patience: connect_timeout.max(MIN_PATIENCE),
+                    closed_since: None,
                 }),
             }
         }
@@ -58,64 +73,79 @@ impl BrokerWatch {
     }
 
     /// Opens the ports for the first time, unless the broker is known to be away or has no address yet.
-    pub(crate) async fn start(self) -> Self {
+    pub(crate) async fn start(mut self) -> Self {
         match timeout(START_WAIT, self.find_broker()).await {
             Ok(Err(error)) => self.close_ports(&error),
             // For a container that has not started, Docker asks other name servers, which may fail or stay silent.
             Err(_) if self.route.name().is_some_and(|name| !name.has_resolved()) => {
                 self.close_ports(&ConnectError::Resolve(ErrorKind::TimedOut.into()));
             }
-            // A broker that has not answered yet may only be busy.
-            Ok(Ok(())) | Err(_) => self.open_ports(),
+            Ok(Ok(())) => self.open_ports(),
+            // A broker that has not answered yet may only be busy, so the checks go on.
+            Err(_) => {
+                self.open_ports();
+                self.signs_of_outage.notify_one();
+            }
         }
         self
     }
 
     /// Lets the ports follow the broker. Never returns.
-    pub(crate) async fn run(self) {
+    pub(crate) async fn run(mut self) {
         let mut is_prompted = false;
         loop {
-            // Taken before the check, because a connection that ends during the check may be the first sign.
-            let next_sign = self.states.next_sign_of_outage();
-            if let Err(error) = self.find_broker().await {
-                self.close_ports(&error);
-                sleep(presence::CHECK_PAUSE).await;
-                continue;
+            match self.closed_since {
+                Some(since) => sleep(self.pause_in_outage(since.elapsed())).await,
+                None => {
+                    sleep(MIN_PAUSE).await;
+                    // A sign is followed by two checks, because a broker may close its connections just before its port.
+                    is_prompted = !is_prompted && self.await_sign().await;
+                }
             }
-            self.open_ports();
-            sleep(MIN_PAUSE).await;
-            // A sign is followed by two checks, because a broker may close its connections just before its port.
-            is_prompted = !is_prompted && timeout(IDLE_PAUSE, next_sign).await.is_ok();
+            match self.find_broker().await {
+                Ok(()) => self.open_ports(),
+                Err(error) => self.close_ports(&error),
+            }
+        }
+    }
+
+    /// Waits until a check is due. Returns whether a sign of an outage is the reason.
+    async fn await_sign(&self) -> bool {
+        let sign = self.signs_of_outage.notified();
+        // A port that could not be opened again has to be tried without a sign.
+        if is_on_loopback(&self.upstream) || !self.ports.iter().all(ClosablePort::is_open) {
+            return timeout(IDLE_PAUSE, sign).await.is_ok();
+        }
+        sign.await;
+        true
+    }
+
+    /// A program that waits for the broker's start connects within milliseconds. Over a network, the pause prolongs an
+    /// outage by at most a quarter.
+    fn pause_in_outage(&self, age: Duration) -> Duration {
+        match is_on_loopback(&self.upstream) {
+            true => NEXT_TICK,
+            false => (age / 4).clamp(NEXT_TICK, CHECK_PAUSE),
         }
     }
 
     async fn find_broker(&self) -> Result<(), ConnectError> {
         let began = Instant::now();
-        let check = || {
-            let upstream = self.upstream.clone();
-            let known = self.route.name().and_then(|name| name.last_known());
-            async move {
-                // Steady look-ups would load the name service, and keep an address in its caches after a move.
-                if let Some(addresses) = known {
-                    let check = first_connected(addresses, |it| open(it, DialPurpose::Watch));
-                    if matches!(timeout(KNOWN_WAIT, check).await, Ok(Ok(_))) {
-                        return Ok(());
-                    }
-                }
-                connect_to_any(&upstream, DialPurpose::Watch)
-                    .await
-                    .map(drop)
-            }
-        };
+        let check = || check(Arc::clone(&self.route), self.upstream.clone());
         let has_client_connected = || self.states.was_reached_since(&self.broker, began);
-        let found = presence::find(check, has_client_connected, self.connect_timeout).await;
+        let doubt = Doubt {
+            refusals: self.closed_since.map_or(MAX_REFUSALS, |_| 1),
+            silence: self.patience,
+        };
+        let found = presence::find(check, has_client_connected, doubt).await;
         found.map_err(|error| match error {
             ConnectError::Timeout => self.route.timeout_error(),
             error => error,
         })
     }
 
-    fn close_ports(&self, error: &ConnectError) {
+    fn close_ports(&mut self, error: &ConnectError) {
+        self.closed_since.get_or_insert_with(Instant::now);
         let (brokers, broker) = (&self.states, &self.broker);
         // No client will show the outage to the states any more.
         brokers.probed(broker, &Err::<(), _>(error));
@@ -131,7 +161,8 @@ impl BrokerWatch {
         }
     }
 
-    fn open_ports(&self) {
+    fn open_ports(&mut self) {
+        self.closed_since = None;
         let (brokers, broker) = (&self.states, &self.broker);
         for port in &self.ports {
             let listen = port.address();
@@ -153,11 +184,35 @@ impl BrokerWatch {
     }
 }
 
+/// Checks the broker's port once.
+async fn check(route: Arc<Route>, upstream: Upstream) -> Result<(), ConnectError> {
+    // Steady look-ups would load the name service, and keep an address in its caches after a move.
+    if let Some(name) = route.name()
+        && let Some(addresses) = name.last_known()
+    {
+        let open = |address| route.sources.open(address, DialPurpose::Watch);
+        if let Ok(result) = timeout(KNOWN_WAIT, first_connected(addresses, open)).await
+            && (result.is_ok() || name.is_checked())
+        {
+            return result.map(drop);
+        }
+    }
+    let by_name = connect_to_any(&route.sources, &upstream, DialPurpose::Watch);
+    by_name.await.map(drop)
+}
+
+/// So many refusals without a success between them close the ports. An address that stands for three brokers, of which
+/// one is dead, passes all but one in 59,000 such trials.
+const MAX_REFUSALS: u32 = 10;
+/// A client's kernel bridges a silent link, but gives up at a closed port. So a silence has to last this long.
+const MIN_PATIENCE: Duration = Duration::from_secs(30);
+/// The timer ticks each millisecond, and rounds up. A pause of a whole millisecond would last for two ticks.
+const NEXT_TICK: Duration = Duration::from_micros(1);
 /// The longest time for which a silent broker delays the start.
 const START_WAIT: Duration = Duration::from_millis(500);
 /// How long the last known address of a name may be silent before the name is looked up again.
 const KNOWN_WAIT: Duration = Duration::from_millis(400);
-/// The shortest time between two checks, however many connections end.
+/// The shortest time between two checks of an open port, however many connections end.
 const MIN_PAUSE: Duration = Duration::from_millis(60);
-/// The further time until the next check, if no connection ends.
+/// The further time until the next check on loopback, if no connection ends.
 const IDLE_PAUSE: Duration = Duration::from_millis(500);

@@ -1,7 +1,8 @@
 //! Tells a broker that is away from one that is only busy.
 //!
-//! A refusal is an answer, and counts at once. Silence is not, because a broker with a full accept queue is silent too.
-//! So further checks join a pending one, and the broker is away only if neither they nor any client get through.
+//! One refusal proves little, because an address may stand for several brokers. Neither does a silence, because a broker
+//! with a full accept queue is silent too. So further checks follow, and the broker is away only if neither they nor any
+//! client get through.
 
 use std::io::ErrorKind;
 use std::time::Duration;
@@ -12,18 +13,27 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::sockets::upstream::ConnectError;
 
-/// Checks a broker until it is known to be there or away. It is away if it has answered nothing for `patience`.
+/// What it takes for a broker to count as away: either of these, without a success.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Doubt {
+    pub(super) refusals: u32,
+    pub(super) silence: Duration,
+}
+
+/// Checks a broker until it is known to be there or away.
 pub(super) async fn find<F>(
     check: impl Fn() -> F,
     has_client_connected: impl Fn() -> bool,
-    patience: Duration,
+    doubt: Doubt,
 ) -> Result<(), ConnectError>
 where
     F: Future<Output = Result<(), ConnectError>> + Send + 'static,
 {
     let mut checks = JoinSet::new();
-    let mut next_check = Instant::now();
-    let mut deadline = next_check + patience;
+    checks.spawn(timeout(MAX_CHECK, check()));
+    let mut next_check = Instant::now() + CHECK_PAUSE;
+    let mut deadline = Instant::now() + doubt.silence;
+    let mut refusals = 0;
     let mut cause = ConnectError::Timeout;
 
     loop {
@@ -32,8 +42,20 @@ where
             biased;
             Some(ended) = checks.join_next() => match ended {
                 Ok(Ok(Ok(()))) => return Ok(()),
-                Ok(Ok(Err(error))) if shows_absence(&error) => return Err(error),
-                Ok(Ok(Err(error))) if error.is_local() => deadline = Instant::now() + patience,
+                Ok(Ok(Err(error))) if shows_absence(&error) => {
+                    refusals += 1;
+                    if has_client_connected() {
+                        return Ok(());
+                    }
+                    if refusals >= doubt.refusals {
+                        return Err(error);
+                    }
+                    // Two checks follow each refusal, so that a distant broker needs only a few round trips.
+                    for _ in 0..2 {
+                        checks.spawn(timeout(MAX_CHECK, check()));
+                    }
+                }
+                Ok(Ok(Err(error))) if error.is_local() => deadline = Instant::now() + doubt.silence,
                 Ok(Ok(Err(error))) => cause = error,
                 Ok(Err(_)) | Err(_) => {}
             },
@@ -85,6 +107,7 @@ mod tests {
     const FAR: Reply = (700, || Ok(()));
     const SILENT: Reply = (60_000, || Ok(()));
     const REFUSED: Reply = (0, || Err(ConnectError::Refused(ErrorKind::Other.into())));
+    const FAR_REFUSED: Reply = (50, REFUSED.1);
     const NO_NAME: Reply = (0, || Err(ConnectError::Resolve(ErrorKind::NotFound.into())));
     const SERVFAIL: Reply = (0, || Err(ConnectError::Resolve(ErrorKind::Other.into())));
     const NO_DESCRIPTOR: Reply = (0, || {
@@ -101,12 +124,11 @@ mod tests {
                 result()
             }
         };
-        let found = find(
-            check,
-            || start.elapsed() >= client_at,
-            Duration::from_secs(1),
-        )
-        .await;
+        let doubt = Doubt {
+            refusals: 7,
+            silence: Duration::from_secs(1),
+        };
+        let found = find(check, || start.elapsed() >= client_at, doubt).await;
         (
             found.err().map(|it| it.reason()),
             start.elapsed().as_millis(),
@@ -114,7 +136,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_broker_is_away_if_it_refuses_or_answers_nothing_in_time() {
+    async fn a_broker_is_away_if_it_keeps_refusing_or_answers_nothing_in_time() {
         let short_of_descriptors = [&[NO_DESCRIPTOR; 10][..], &[UP]].concat();
         for (replies, expected) in [
             (&[UP][..], (None, 0)),
@@ -123,6 +145,11 @@ mod tests {
             (&[SERVFAIL, UP], (None, 200)),
             (&short_of_descriptors, (None, 2_000)),
             (&[REFUSED], (Some("refused"), 0)),
+            (&[FAR_REFUSED], (Some("refused"), 150)),
+            (
+                &[REFUSED, REFUSED, REFUSED, REFUSED, UP, REFUSED],
+                (None, 0),
+            ),
             (&[SILENT, REFUSED], (Some("refused"), 200)),
             (&[NO_NAME], (Some("resolve"), 0)),
             (&[SERVFAIL], (Some("resolve"), 1_000)),
@@ -136,5 +163,6 @@ mod tests {
     async fn a_broker_that_accepts_a_client_is_only_busy() {
         let last_moment = Duration::from_millis(990);
         assert_eq!(play(&[SILENT], last_moment).await, (None, 1_000));
+        assert_eq!(play(&[REFUSED], Duration::ZERO).await, (None, 0));
     }
 }

@@ -13,6 +13,8 @@
 //! "Usual" is the duration of the quickest look-up so far. glibc reports a few failures as "no such name", such as
 //! REFUSED for a name that needs a search domain.
 //!
+//! Checks of the port share one look-up a second, however often they are made.
+//!
 //! No answer is renewed in advance. That would keep it in the caches of the name service, where it hides a move.
 
 mod system;
@@ -63,6 +65,8 @@ struct NameState {
     last_known: Option<(Vec<SocketAddr>, Instant)>,
     /// The duration of the quickest look-up that has found addresses. An average would take an outage for usual.
     usual: Option<Duration>,
+    /// When a check last started a look-up.
+    checked: Option<Instant>,
     /// Whether the log says that clients use `last_known`.
     has_warned: bool,
 }
@@ -150,6 +154,12 @@ impl BrokerName {
         state.has_warned || (state.wait.is_some() && state.recent().is_none())
     }
 
+    /// Whether a check would get the last answer again, instead of a fresh one.
+    pub(super) fn is_checked(&self) -> bool {
+        let state = lock(&self.state);
+        state.wait.is_none() && state.checked.is_some_and(|at| at.elapsed() < CHECK_PAUSE)
+    }
+
     /// Whether any look-up has found an address so far.
     pub(super) fn has_resolved(&self) -> bool {
         lock(&self.state).usual.is_some()
@@ -157,6 +167,9 @@ impl BrokerName {
 
     async fn next_answer(self: &Arc<Self>, purpose: DialPurpose) -> LookupAnswer {
         let mut answers = self.answer.subscribe();
+        if purpose.is_check() && self.is_checked() {
+            return answers.borrow().clone();
+        }
         while timeout_at(self.start_if_due(purpose), answers.changed())
             .await
             .is_err()
@@ -220,6 +233,9 @@ impl BrokerName {
         if state.running < MAX_RUNNING {
             state.running += 1;
             state.started += 1;
+            if purpose.is_check() {
+                state.checked = Some(now);
+            }
             wait.fallback = wait.fallback.max(expected + ANSWER_WAIT);
             let name = Arc::clone(self);
             if is_repeat {
@@ -296,6 +312,8 @@ fn unresolved(error: Arc<io::Error>) -> ConnectError {
 
 /// Leaves time for a cache miss over a satellite link, and still makes no client a second late.
 const FALL_BACK_AFTER: Duration = Duration::from_millis(750);
+/// The shortest time between two look-ups for checks.
+const CHECK_PAUSE: Duration = Duration::from_secs(1);
 /// The time between a failed look-up and the next one for the same client.
 const FAILURE_PAUSE: Duration = Duration::from_millis(200);
 /// A name service in the same data centre has answered long before.

@@ -65,6 +65,23 @@ async fn probe(name: &Arc<BrokerName>) -> bool {
 }
 
 #[tokio::test(start_paused = true)]
+async fn checks_share_one_look_up_a_second_but_a_client_gets_a_fresh_one() {
+    let name = name_with(&[(0, Ok(1)), (0, Ok(2)), (0, Ok(3))]);
+    let check = async |purpose| {
+        let first_port = |addresses: Vec<SocketAddr>| async move { Ok(addresses[0].port()) };
+        name.connect(purpose, first_port).await.unwrap()
+    };
+
+    assert_eq!(check(DialPurpose::Watch).await, 1);
+    sleep(Duration::from_millis(990)).await;
+    assert_eq!(check(DialPurpose::Watch).await, 1);
+    assert_eq!(check(DialPurpose::PortCheck).await, 1);
+    assert_eq!(client(&name).await.0, Some(2));
+    sleep(Duration::from_millis(10)).await;
+    assert_eq!(check(DialPurpose::Watch).await, 3);
+}
+
+#[tokio::test(start_paused = true)]
 async fn clients_share_a_running_look_up_but_not_a_finished_one() {
     let name = name_with(&[(10, Ok(1)), (10, Ok(2))]);
     assert_eq!(

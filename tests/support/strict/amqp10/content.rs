@@ -54,6 +54,12 @@ impl Content {
         Self { marked, ..self }
     }
 
+    /// The length of its header and annotations.
+    pub fn envelope_len(self) -> usize {
+        let properties = false;
+        Self { properties, ..self }.head().len()
+    }
+
     /// The length of the mark.
     pub fn mark_len(self) -> usize {
         self.with_mark(true).head().len() - self.with_mark(false).head().len()

@@ -99,13 +99,15 @@ impl Link {
             }
         }
 
+        let mut delivery = Delivery::new(id, incoming.transfer, second, limit, announced);
+        if self.sender == Side::Broker && delivery.may_exceed(incoming) {
+            delivery.set_envelope(incoming.envelope_len(ceiling)?);
+        }
+
         // A message that exceeds its limit only in a later frame has no ids, because each compliant one would have to keep its own.
-        let size = announced.size().max(incoming.payload_len() as u64);
-        let is_over = limit.as_ref().is_some_and(|limit| !limit.allows(size));
-        let ids = is_over
+        let ids = (delivery.exceeds_with(announced.size().max(incoming.payload_len() as u64)))
             .then(|| head::ids(incoming, ceiling, frames))
             .transpose()?;
-        let delivery = Delivery::new(id, incoming.transfer, second, limit, announced);
         Ok((delivery, ids))
     }
 

@@ -1,6 +1,7 @@
-//! A client's packet passes only if its fields end where its Remaining Length says.
+//! A broker gets only packets whose fields end where their Remaining Length says.
 
 use super::*;
+use crate::contract::Notice;
 
 /// Long packets are forwarded as they arrive.
 const TERMS: Terms = Terms::DEFAULT.limits([9_000, 0]).is_control_auto(true);
@@ -29,12 +30,38 @@ fn assert_judged(open: impl Fn(Terms) -> TestGate, packet: &[u8], fits: bool) {
     }
 }
 
+/// Checks that the broker gets only the fields, however they are cut, and that a dry run forwards all bytes and keeps reading.
+#[track_caller]
+fn assert_trimmed(open: impl Fn(Terms) -> TestGate, sent: &[u8], fields: &[u8]) {
+    for piece in [1, sent.len()] {
+        for (mode, expected) in [(Mode::Enforce, fields), (Mode::DryRun, sent)] {
+            let mut gate = open(TERMS.mode(mode));
+            sent.chunks(piece).for_each(|it| gate.feed(Client, it));
+            gate.sends(Broker, expected);
+            assert_eq!(gate.endings(), [None, None]);
+            assert_eq!(gate.log.reports, []);
+
+            let Some(Notice::Surplus { is_dropped, .. }) = gate.take_notice() else {
+                panic!("no notice for {}", sent.escape_ascii());
+            };
+            assert_eq!(is_dropped, mode == Mode::Enforce);
+            assert_eq!(gate.take_notice(), None, "only the first is reported");
+        }
+    }
+}
+
 /// Checks a packet with these fields, with surplus bytes, and without its last byte.
 #[track_caller]
 fn assert_exact(open: impl Fn(Terms) -> TestGate + Copy, first: u8, fields: &[u8]) {
     assert_judged(open, &packet(first, fields), true);
     for surplus in [&[0][..], HIDDEN] {
-        assert_judged(open, &packet(first, &[fields, surplus].concat()), false);
+        let longer = packet(first, &[fields, surplus].concat());
+        // The length of a long packet is forwarded before its surplus shows. Behind a filter, two bytes begin another one.
+        if longer.len() > 1_000 || matches!(first, 0x82 | 0xA2) && surplus.len() > 1 {
+            assert_judged(open, &longer, false);
+        } else {
+            assert_trimmed(open, &longer, &packet(first, fields));
+        }
     }
     if let Some((_, less)) = fields.split_last() {
         assert_judged(open, &packet(first, less), false);
@@ -42,7 +69,7 @@ fn assert_exact(open: impl Fn(Terms) -> TestGate + Copy, first: u8, fields: &[u8
 }
 
 #[test]
-fn a_control_packet_passes_only_if_its_fields_fill_it() {
+fn only_the_fields_of_a_control_packet_pass() {
     for level in LEVELS {
         let open = |terms| connected(terms, level);
         for len in [10, 5_000] {
@@ -80,13 +107,40 @@ fn a_control_packet_passes_only_if_its_fields_fill_it() {
             ]
             .concat(),
         );
-        for first in [0x00, 0xC0, 0xD0] {
+        for first in [0x01, 0xC0, 0xD0] {
             assert_exact(open, first, &[]);
         }
         for first in [0x20, 0x90, 0xB0] {
             assert_judged(open, &packet(first, &[0, 1, 0]), false);
         }
     }
+}
+
+#[test]
+fn zeros_between_packets_are_skipped() {
+    for level in LEVELS {
+        let (ack, message) = (ack_code(level, 0x40, 1, 0), publish_of(level, 0, 0, 20));
+        let sent = [&ack[..], &[0], &message, &[0; 3], &ack, &[0]].concat();
+        let fields = [&ack[..], &message, &ack].concat();
+        assert_trimmed(|terms| connected(terms, level), &sent, &fields);
+    }
+}
+
+#[test]
+fn a_login_without_its_flags_names_no_user() {
+    let unflagged = connect(V311, &[], 0x02, &[text("alice"), text("secret")].concat());
+    let mut gate = new(TERMS);
+    gate.converts(Client, unflagged, connect(V311, &[], 0x02, &[]));
+    assert_eq!(gate.gate.identity().user, None);
+}
+
+#[test]
+fn a_connection_whose_surplus_was_forwarded_ends_when_a_limit_is_enforced() {
+    let mut gate = connected(TERMS.mode(Mode::DryRun).may_change(true), V311);
+    gate.forwards(Client, packet(0xC0, HIDDEN));
+    gate.replace_settings(TERMS);
+    gate.drops(Client, publish_of(V311, 0, 0, 20));
+    gate.has_ended(Ending::ours(Reason::Malformed));
 }
 
 #[test]
@@ -102,7 +156,7 @@ fn mqtt_5_may_omit_the_reason_code_and_the_properties() {
 }
 
 #[test]
-fn a_connect_passes_only_if_its_fields_fill_it() {
+fn only_the_fields_of_a_connect_pass() {
     for level in LEVELS {
         let will_properties = sized(&user_property(9)).repeat((level == V5).into());
         let will = [will_properties, text("topic"), text("bye")].concat();

@@ -59,7 +59,7 @@ fn the_receiver_judges_packets_that_hide_no_message() {
             "a length with a needless byte",
             vec![0x30, 0x84, 0x00, 0, 1, b't', 0],
         ),
-        ("type 0", vec![0x00, 0]),
+        ("type 0", vec![0x01, 0]),
         ("PINGREQ with flags", vec![0xC1, 0]),
         ("PUBREL without its flag", ack(0x60, 1)),
         ("AUTH", vec![0xF0, 0]),
@@ -106,7 +106,7 @@ fn a_connect_without_readable_names_passes_only_if_no_message_is_ever_refused() 
     let connect = packet(0x10, b"\0\x04MQTT\x05\x02\0\x3C\0\0\x09c");
     let mut gate = new(Terms::DEFAULT);
     gate.drops(Client, &connect);
-    let why = "field at byte 15 reaches beyond its packet of 16 bytes";
+    let why = "field at byte 13 reaches beyond its packet of 16 bytes";
     gate.sends(Client, with_reason(0x20, &[0, 0x81], why));
     for terms in OBSERVING {
         let mut gate = new(terms);

@@ -217,6 +217,27 @@ async fn a_login_without_an_id_waits_for_the_last_picture_of_its_user() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_quiet_neighbour_without_an_id_delays_no_login() {
+    for transport in [Transport::Tcp, Transport::Tls, Transport::WebSocket] {
+        let mut site = Site::with(Setting::default().shared(), transport, &CAMERA).await;
+        site.old.client.send(SMALL);
+        site.old.run(TICK).await;
+        assert!(site.log_in(&CAMERA).await < AT_ONCE, "{transport:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_login_without_an_id_waits_for_the_dial_of_another_only_if_that_has_sent_more() {
+    for (behind, waits) in [(&[][..], false), (SMALL, true)] {
+        let mut site = Site::start().await;
+        site.old = site.connect(&CAMERA, Dial::WorksAfter(SECOND)).await;
+        site.old.client.send(behind);
+        site.old.run(AT_ONCE).await;
+        assert_eq!(site.log_in(&CAMERA).await > SECOND / 2, waits);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_busy_neighbour_without_an_id_delays_a_login_only_for_a_moment() {
     for transport in [Transport::Tcp, Transport::Tls, Transport::WebSocket] {
         let mut site = Site::with(Setting::default().shared(), transport, &CAMERA).await;

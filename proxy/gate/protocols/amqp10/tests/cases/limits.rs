@@ -349,3 +349,47 @@ fn only_its_own_management_address_is_exempt_in_front_of_rabbitmq() {
         }
     }
 }
+
+#[test]
+fn a_receive_limit_ignores_a_kibibyte_of_header_and_annotations() {
+    let envelope = |len: usize| {
+        let header = b"\0\x53\x70\xC0\x02\x01\x41";
+        let size = (len - header.len() - 8) as u32;
+        let mut sections = [&header[..], b"\0\x53\x72\xD1", &size.to_be_bytes()].concat();
+        sections.resize(len, 0x40);
+        sections
+    };
+    let limit = Terms::USUAL.limit_from(Side::Broker) as usize;
+    for (len, body, passes) in [
+        (53, limit, true),
+        (53, limit + 1, false),
+        (1_024, limit, true),
+        (1_025, limit, false),
+    ] {
+        let message = [envelope(len), data(body)].concat();
+        let parts = Vec::from_iter(message.chunks(400));
+        let frames = parts.iter().enumerate().map(|(at, part)| {
+            let head = if at == 0 { first(0) } else { next() };
+            brings(
+                if at + 1 < parts.len() {
+                    more(head)
+                } else {
+                    head
+                },
+                part,
+            )
+        });
+        let frame = Vec::from_iter(frames).concat();
+        for piece in [1, frame.len()] {
+            let mut raw = Raw::start(Terms::USUAL);
+            frame
+                .chunks(piece)
+                .for_each(|it| raw.sends(Side::Broker, it));
+            assert_eq!(raw.received(Side::Client) == frame, passes, "{len}, {body}");
+        }
+    }
+
+    let mut raw = Raw::start(Terms::USUAL);
+    let message = [envelope(53), data(LIMIT as usize)].concat();
+    raw.is_kept(Side::Client, &carries(first(0), &message));
+}

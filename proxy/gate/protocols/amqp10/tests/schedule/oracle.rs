@@ -64,7 +64,7 @@ impl Play {
         let links = links.filter_map(|link| self.ends(link, Refusals::WithLink));
         let (mut over, mut has_to_close) = (Vec::new(), false);
         for ends in links {
-            let is_over = |sent: &&Sent| ends.whole_size(sent) > ends.limit;
+            let is_over = |sent: &&Sent| ends.is_over(sent);
             let of_link = ends.sent.iter().copied().filter(is_over);
             let of_link: Vec<&Sent> = of_link.collect();
             let is_sent = of_link.iter().any(|sent| sent.sending == Sending::Whole);
@@ -129,7 +129,7 @@ impl Play {
 impl Ends<'_> {
     fn assert(&self) {
         let name = &self.sender.name;
-        let is_over = |sent: &&&Sent| self.whole_size(sent) > self.limit;
+        let is_over = |sent: &&&Sent| self.is_over(sent);
         let first_over = self.sent.iter().position(|sent| is_over(&sent));
         let stays = self.refusals == Refusals::Alone || first_over.is_none();
         let is_refused = !stays && self.sender.life == Life::Over && !self.was_detached_by_peers();
@@ -194,6 +194,15 @@ impl Ends<'_> {
         }
     }
 
+    /// A receive limit ignores the header and the annotations.
+    fn is_over(&self, sent: &Sent) -> bool {
+        let (size, content) = (sent.delivery.size(), sent.delivery.content);
+        match self.side == Side::Broker && content.is_message(size) {
+            true => size - content.envelope_len() > self.limit,
+            false => self.whole_size(sent) > self.limit,
+        }
+    }
+
     fn is_up(&self) -> bool {
         self.sender.life == Life::Attached
     }
@@ -209,7 +218,7 @@ impl Ends<'_> {
     /// Whether a delivery has to arrive if its link stays attached.
     fn is_due(&self, sent: &Sent) -> bool {
         match sent.sending {
-            _ if self.whole_size(sent) > self.limit => false,
+            _ if self.is_over(sent) => false,
             // The receiver of an incomplete delivery needs the abort.
             Sending::Whole | Sending::Aborted => true,
             Sending::Open | Sending::Lost => false,
