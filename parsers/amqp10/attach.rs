@@ -1,12 +1,15 @@
 //! Attach and detach: the start and the end of a link.
 
-use super::descriptor::Descriptor;
+use super::descriptor::{Descriptor, described};
 use super::error::AmqpError;
 use super::fault::Malformed;
 use super::fields::{Field, any, boolean, choice, mandatory, nested, optional, text, uint, ulong};
 use super::frame_header::Handle;
+use super::list::list;
+use super::nested::has_one_end;
 use super::performative::Performative;
 use super::terminus::Terminus;
+use crate::Parsed;
 
 /// An attach (AMQP 1.0 §2.7.3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,6 +97,15 @@ impl<'a> Performative<'a> {
         self.read(Descriptor::Attach, attach)
     }
 
+    /// Whether each known broker finds the same target in this attach.
+    pub fn has_one_target(&self) -> bool {
+        let target = self.field(TARGET).and_then(|raw| described(raw).ok()?);
+        let has_surplus =
+            |(_, raw)| matches!(list(raw), Ok(Parsed::Value(it)) if it.count > TARGET_FIELDS);
+        // The fields before the source have simple types. proton-j ignores all fields of a target that has too many.
+        self.field(SOURCE).is_none_or(has_one_end) && !target.is_some_and(has_surplus)
+    }
+
     /// Reads the fields of a detach.
     pub fn detach(&self) -> Result<Detach<'a>, Malformed> {
         self.read(Descriptor::Detach, detach)
@@ -170,3 +182,9 @@ fn detach(fields: &[u8]) -> Field<'_, Detach<'_>> {
     };
     Ok((rest, detach))
 }
+
+/// The indices of two fields of an attach.
+const SOURCE: usize = 5;
+const TARGET: usize = 6;
+/// The number of fields of a target (AMQP 1.0 §3.5.4).
+const TARGET_FIELDS: u32 = 7;

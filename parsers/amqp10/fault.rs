@@ -52,6 +52,8 @@ pub enum Fault {
     ListDisagrees,
     /// An invalid constructor (AMQP 1.0 §1.2).
     UnknownConstructor,
+    /// A value whose end brokers find in different places, in front of a field that selects a limit.
+    AmbiguousEnd,
     /// Too many values nested in each other.
     NestedTooDeep,
     /// A field with a different type than specified.
@@ -83,6 +85,9 @@ impl fmt::Display for Fault {
             Self::ValueBeyondEnd => "value longer than the rest of its frame or list",
             Self::ListDisagrees => "list size or count does not match its contents",
             Self::UnknownConstructor => "unknown constructor",
+            Self::AmbiguousEnd => {
+                "value in front of an address that brokers read in different ways"
+            }
             Self::NestedTooDeep => "values nested too deeply",
             Self::UnexpectedType => "wrong field type",
             Self::MandatoryMissing => "missing mandatory field",

@@ -7,6 +7,8 @@ use super::descriptor::{Described, descriptor};
 use super::fault::Fault;
 use super::fields::{binary, optional, text, ulong};
 use super::list::list;
+use super::nested::has_one_end;
+use super::size::section_at;
 use super::value::value_len;
 use crate::{MessageId, MessageIds, Parsed};
 
@@ -25,6 +27,40 @@ use crate::{MessageId, MessageIds, Parsed};
 /// message but has another message-format.
 pub fn message_to(payload: &[u8], payload_len: usize, ceiling: usize) -> Parsed<Option<&str>> {
     as_text(message_field(payload, payload_len, ceiling, TO))
+}
+
+/// Whether each known broker finds the same `to` in a message; `None` if that cannot be told from the bytes that
+/// [`message_to`] may read.
+///
+/// A section before the application-properties could hide other properties, and Artemis lets a later section replace an
+/// earlier one of its kind.
+pub fn has_one_address(payload: &[u8], payload_len: usize, ceiling: usize) -> Parsed<Option<bool>> {
+    let readable = payload_len.min(ceiling);
+    let payload = payload.get(..readable).unwrap_or(payload);
+    let wait = |bytes| match bytes <= readable {
+        true => Parsed::NeedMore(bytes),
+        false => Parsed::Value(None),
+    };
+
+    let (mut at, mut seen) = (0, 0_u8);
+    loop {
+        let (code, end) = match section_at(payload, at) {
+            Ok(Parsed::Value((code @ HEADER..=PROPERTIES, end))) => (code, end),
+            Ok(Parsed::NeedMore(bytes)) => return wait(bytes),
+            // No broker looks for an address behind another section, or behind bytes that are none.
+            Ok(Parsed::Value(_)) | Err(_) => return Parsed::Value(Some(true)),
+        };
+        let Some(section) = payload.get(at..end) else {
+            return wait(end);
+        };
+
+        let kind = 1 << (code - HEADER);
+        if seen & kind != 0 || !has_one_end(section) {
+            return Parsed::Value(Some(false));
+        }
+        seen |= kind;
+        at = end;
+    }
 }
 
 /// Reads the `subject` field as RabbitMQ does for a routing key: a missing subject is empty, and RabbitMQ 3 also
@@ -137,7 +173,8 @@ fn property(payload: &[u8], list_at: usize, index: u32) -> Result<Parsed<Option<
 }
 
 /// The codes of the sections that may precede the properties.
-const BEFORE_PROPERTIES: [u8; 3] = [0x70, 0x71, 0x72];
+const BEFORE_PROPERTIES: [u8; 3] = [HEADER, 0x71, 0x72];
+const HEADER: u8 = 0x70;
 const PROPERTIES: u8 = 0x73;
 /// The indices of the fields in the properties.
 const MESSAGE_ID: u32 = 0;

@@ -66,7 +66,7 @@ fn walk(payload: &[u8], before_body: &mut usize) -> Result<Parsed<usize>, Fault>
 
 /// The code and the end of the section that begins at this offset.
 #[inline(always)]
-fn section_at(payload: &[u8], at: usize) -> Result<Parsed<(u8, usize)>, Fault> {
+pub(super) fn section_at(payload: &[u8], at: usize) -> Result<Parsed<(u8, usize)>, Fault> {
     let (code, value_at) = match descriptor(payload.get(at..).unwrap_or_default())? {
         Parsed::Value(Described::Known { code, value_at }) => (code, at + value_at),
         Parsed::Value(Described::Unknown) => return Err(Fault::UnexpectedPerformative),

@@ -3,8 +3,10 @@
 use super::attach::ReceiverSettleMode;
 use super::descriptor::Descriptor;
 use super::fault::Malformed;
-use super::fields::{Field, any, binary, boolean, choice, mandatory, optional, uint};
+use super::fields::{Field, NULL, any, binary, boolean, choice, mandatory, optional, uint};
 use super::frame_header::{FrameHeader, Handle};
+use super::list::described_list;
+use super::nested::has_one_end;
 use super::performative::Performative;
 
 /// A transfer (AMQP 1.0 §2.7.5).
@@ -59,6 +61,38 @@ impl<'a> Performative<'a> {
         let payload_at = self.payload_at;
         self.read(Descriptor::Transfer, |fields| transfer(fields, payload_at))
     }
+
+    /// The bytes among the fields of a transfer that are not known to be plain. A broker may take them for a payload.
+    pub fn odd_transfer_len(&self) -> usize {
+        let mut fields = self.fields();
+        for index in 0..FIELDS {
+            let rest = fields.rest();
+            let is_plain = match (index, fields.next()) {
+                (_, None) => return 0,
+                (Transfer::DELIVERY_TAG, Some(tag)) => tag.len() <= MAX_ID_LEN,
+                (Transfer::STATE, Some(state)) => is_plain_state(state),
+                // These have been read as numbers or flags.
+                (_, Some(_)) => true,
+            };
+            // A broker that misreads a field may misread all later ones too.
+            if !is_plain {
+                return rest.len();
+            }
+        }
+        fields.rest().len()
+    }
+}
+
+/// Whether a state is one that senders write: none, an outcome without fields, or a transaction with one of these.
+fn is_plain_state(raw: &[u8]) -> bool {
+    let is_bare = |raw: &[u8]| {
+        let is_empty_list = matches!(described_list(raw), Ok(Some((_, [])))) && has_one_end(raw);
+        matches!(raw, [] | [NULL]) || is_empty_list
+    };
+    let Ok(Some((TRANSACTIONAL_STATE, fields))) = described_list(raw) else {
+        return is_bare(raw);
+    };
+    binary(fields).is_ok_and(|(outcome, id)| id.len() <= MAX_ID_LEN && is_bare(outcome))
 }
 
 fn transfer(fields: &[u8], payload_at: usize) -> Field<'_, Transfer<'_>> {
@@ -228,3 +262,10 @@ impl<'a> CommonFields<'a> {
         self.count += 1;
     }
 }
+
+/// The number of fields of a transfer.
+const FIELDS: usize = 11;
+const TRANSACTIONAL_STATE: u8 = 0x34;
+/// A delivery-tag or a txn-id may have 32 bytes (AMQP 1.0 §2.8.7, §4.5.4), but some peers write a UUID as text. This is
+/// the longest binary of the short form, with its constructor and its length.
+const MAX_ID_LEN: usize = 257;

@@ -2,7 +2,7 @@
 
 Each small message that arrives under the broker's own limit must arrive through sizegate too, and must not raise an
 error. The three bursts are compared one by one, so that a direct loss after one excuses none after another.
-Most libraries must lose no small message at all.
+No library may lose a small message at all.
 """
 
 import time
@@ -17,8 +17,6 @@ LENGTHS = (1, 5, 50)
 SMALL_MESSAGES = 5
 FAILED = "failed"
 """The call that sent a small message reported an error."""
-RAISE_IN_THE_NEXT_CALL = ("py-amqp", "plain kombu")
-"""Without confirms, these raise any refusal in a later call, and drop that call's message."""
 
 
 def send_bursts(play: Play, *, acknowledged: bool) -> None:
@@ -50,7 +48,7 @@ def send_bursts(play: Play, *, acknowledged: bool) -> None:
         play.add(f"{LOST} after {length}", len(set(names) - arrived))
 
     # The broker's own limit costs Celery a small task too, so that loss would pass the comparison.
-    if play.is_through_sizegate and (acknowledged or play.case.library.name not in RAISE_IN_THE_NEXT_CALL):
+    if play.is_through_sizegate:
         play.add(f"{LOST} in all", len(expected - arrived))
 
 

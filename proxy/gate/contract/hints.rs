@@ -53,6 +53,8 @@ pub enum Remedy {
 pub enum MissedAnswer {
     /// The answer is a basic.return, which most libraries pass only to a handler.
     Returned,
+    /// There is no basic.return, because the library would raise it in place of sending a later message.
+    Omitted,
     /// The answer is a basic.nack, and the library passes that only to a handler.
     Nacked,
     /// The message was sent settled, so there is no answer.
@@ -123,6 +125,9 @@ impl MissedAnswer {
         let cure = match self {
             Self::Returned => {
                 "without confirms, most applications miss the returned message, so turn on confirms"
+            }
+            Self::Omitted => {
+                "the message is not returned, because this library would then fail a later one, so turn on confirms"
             }
             Self::Nacked => {
                 "its library ignores a nack, so let it wait for confirms with a handler"

@@ -309,9 +309,10 @@ impl Guard {
         self.broker
     }
 
-    /// Whether the AMQP 1.0 broker may take links of one name for one link. That is assumed until its open.
+    /// Whether the AMQP 1.0 broker may use proton-j, which takes links of one name for one link, and finds another end in
+    /// some values. That is assumed until its open.
     #[inline]
-    pub(crate) fn may_join_links(&self) -> bool {
+    pub(crate) fn may_be_proton_j(&self) -> bool {
         !self.has_met_rabbitmq && self.broker != BrokerKind::BrokerJ
     }
 

@@ -14,6 +14,9 @@ pub(crate) struct Library {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct LibraryQuirks {
     pub(crate) nack_handling: NackHandling,
+    /// Whether it raises a basic.return in a later publish, and does not send that message, unless the application listens
+    /// for returns.
+    pub(crate) raises_returns: bool,
     /// Whether each publish waits for its confirm, as in aiormq, below aio-pika and FastStream.
     pub(crate) awaits_confirms: bool,
     /// Whether it reports a commit that fails with `amqp:transaction:rollback` as "in doubt", and one that fails with
@@ -66,6 +69,7 @@ impl LibraryQuirks {
         };
         Self {
             nack_handling,
+            raises_returns: matches!(product, "py-amqp" | "AMQPStorm"),
             awaits_confirms: product == "aiormq",
             doubts_rollbacks: product.split(' ').next() == Some("QpidJMS"),
         }

@@ -32,7 +32,7 @@ impl VhostLabels {
             VhostEvidence::Inferred => MAX_PAIRS / 2,
         };
 
-        let label = bounded(vhost).into_owned();
+        let label = without_controls(&bounded(vhost));
         let mut labels = lock(&self.0);
         if labels.len() < room && !label.is_empty() {
             labels.insert(label.clone());
@@ -43,6 +43,25 @@ impl VhostLabels {
     pub(super) fn all(&self) -> BTreeSet<String> {
         lock(&self.0).clone()
     }
+}
+
+/// Escapes control characters as the log does. The format of the metrics escapes only the line feed.
+fn without_controls(text: &str) -> String {
+    let mut escaped = String::new();
+    for character in text.chars() {
+        match character.is_control() {
+            true => escaped.extend(character.escape_debug()),
+            false => escaped.push(character),
+        }
+    }
+    escaped
+}
+
+#[cfg(test)]
+#[test]
+fn a_label_has_no_control_characters() {
+    let label = VhostLabels::default().label("é\"\x1b[2J\0\r\x7f\u{202E}", VhostEvidence::Opened);
+    assert_eq!(label.unwrap(), r#"é"\u{1b}[2J\0\r\u{7f}<U+202E>"#);
 }
 
 #[cfg(test)]

@@ -184,6 +184,9 @@ impl Connection {
 
         let state = self.channels.get(incoming.channel);
         if let (OnOversize::Reject, Some(state)) = (self.guard.on_oversize(), state) {
+            if action == Action::Drop && self.would_raise_return(incoming, state) {
+                hints.missed_answer = Some(MissedAnswer::Omitted);
+            }
             hints.escalation = match (action, incoming.method, &state.mode) {
                 (Action::Detach, ..) => self.escalation(incoming, state),
                 (Action::Reject, ContentMethod::Deliver(_), ChannelMode::Tx(_)) => {
@@ -282,6 +285,14 @@ impl Connection {
         })
     }
 
+    /// Whether a return would cost the sender a later message. An application that sets `mandatory` expects returns.
+    fn would_raise_return(&self, incoming: &IncomingContent<'_>, state: &ChannelState) -> bool {
+        matches!(incoming.method, ContentMethod::Publish(publish) if !publish.mandatory)
+            && matches!(state.mode, ChannelMode::Plain)
+            && self.guard.library_quirks().raises_returns
+            && !self.guard.insists_on_reject()
+    }
+
     /// The action on a message over its limit.
     fn action(&self, incoming: &IncomingContent<'_>, remedy: Option<Remedy>) -> Action {
         let Some(state) = self.channels.get(incoming.channel) else {
@@ -305,6 +316,7 @@ impl Connection {
             {
                 Action::Drop
             }
+            _ if self.would_raise_return(incoming, state) => Action::Drop,
             _ if state.consumers.is_answered(&incoming.method) => Action::Reject,
             OnOversize::Reject => Action::Drop,
         }

@@ -20,9 +20,9 @@ pub(super) struct Delivery {
     id: u32,
     /// The receiver's delivery-id, once the first frame has been forwarded.
     received_id: Option<u32>,
-    /// Payload bytes of all frames so far.
+    /// The counted bytes of all frames so far.
     bytes: u64,
-    /// Payload bytes of the latest frame.
+    /// The counted bytes of the latest frame.
     latest: u32,
     /// The size that the message announces.
     announced: Announced,
@@ -92,7 +92,7 @@ impl Delivery {
     /// Whether it is over its limit, or may turn out to be in a later frame than this first one.
     #[inline]
     pub(super) fn may_exceed(&self, first: &IncomingTransfer<'_>) -> bool {
-        self.limit.is_some() && (!first.is_last() || self.exceeds_with(first.payload_len() as u64))
+        self.limit.is_some() && (!first.is_last() || self.exceeds_with(first.counted_len() as u64))
     }
 
     /// Whether it would be over its limit at this size.
@@ -140,9 +140,9 @@ impl Delivery {
     }
 
     /// Counts a frame.
-    pub(super) fn count(&mut self, transfer: &Transfer<'_>, payload_len: usize) {
-        self.bytes += payload_len as u64;
-        self.latest = payload_len as u32;
+    pub(super) fn count(&mut self, transfer: &Transfer<'_>, len: usize) {
+        self.bytes += len as u64;
+        self.latest = len as u32;
         self.settled |= transfer.settled == Some(true);
         self.is_aborted |= transfer.aborted;
         if let Some(txn_id) = txn_id(transfer) {

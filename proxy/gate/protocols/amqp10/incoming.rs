@@ -17,6 +17,8 @@ pub(super) struct IncomingTransfer<'a> {
     pub(super) transfer: &'a Transfer<'a>,
     /// The bytes of the frame that have arrived, possibly with later frames.
     pub(super) input: &'a [u8],
+    /// See [`Performative::odd_transfer_len`](parsers::amqp10::Performative::odd_transfer_len).
+    pub(super) odd_len: usize,
 }
 
 impl<'a> IncomingTransfer<'a> {
@@ -26,6 +28,14 @@ impl<'a> IncomingTransfer<'a> {
 
     pub(super) fn payload_len(&self) -> usize {
         self.len() - self.transfer.payload_at
+    }
+
+    /// The bytes that count towards its message: all but the frame header and the plain fields. So it does not matter where
+    /// a broker takes the payload to begin.
+    #[inline]
+    pub(super) fn counted_len(&self) -> usize {
+        let extended_header = self.header.body_at() - FrameHeader::LEN;
+        extended_header + self.odd_len + self.payload_len()
     }
 
     /// The payload bytes that have arrived.

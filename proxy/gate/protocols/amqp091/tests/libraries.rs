@@ -1,7 +1,7 @@
-//! Refusals for clients that announce py-amqp.
+//! Refusals for clients that announce py-amqp or AMQPStorm.
 
 use super::*;
-use crate::contract::Escalation;
+use crate::contract::{Escalation, MissedAnswer};
 use crate::protocols::tests::support::escalations;
 
 #[test]
@@ -15,16 +15,34 @@ fn py_amqp_gets_a_close_instead_of_a_nack_unless_a_rule_chooses_reject() {
         (chosen, "py-amqp", "5.4.2", Action::Reject),
     ] {
         let mut gate = announcing(terms, product, version);
-        for channel in [1, 2] {
-            gate.feed(Client, &Message::on(channel, 101).published());
-        }
-        assert_eq!(
-            gate.refused(),
-            [(101, confirmed), (101, Action::Reject)],
-            "{version}"
-        );
+        gate.feed(Client, &Message::on(1, 101).published());
+        assert_eq!(gate.refused(), [(101, confirmed)], "{version}");
         let cause = (confirmed == Action::Detach).then_some(Escalation::RetriesNacks);
-        assert_eq!(escalations(&gate), [cause, None]);
+        assert_eq!(escalations(&gate), [cause]);
+    }
+}
+
+#[test]
+fn a_library_that_raises_returns_gets_one_only_on_request() {
+    let chosen = Terms::DEFAULT.actions(&[("user:alice", OnOversize::Reject)]);
+    for (terms, product, mandatory, is_returned) in [
+        (Terms::DEFAULT, "py-amqp", 0, false),
+        (Terms::DEFAULT, "AMQPStorm", 0, false),
+        (Terms::DEFAULT, "py-amqp", 1, true),
+        (chosen, "py-amqp", 0, true),
+        (Terms::DEFAULT, "aiormq", 0, true),
+    ] {
+        let mut gate = announcing(terms, product, "5.4.2");
+        let message = Message::on(2, 101);
+        let mut publish = message.publish();
+        let flags_at = publish.len() - 2;
+        publish[flags_at] = mandatory;
+        gate.drops(Client, [publish, message.content()].concat());
+
+        assert_eq!(gate.sent_to(Client).is_empty(), !is_returned, "{product}");
+        let is_hinted = gate.hints()[0].missed_answer == Some(MissedAnswer::Omitted);
+        assert_eq!(is_hinted, !is_returned);
+        gate.forwards(Client, Message::on(2, 100).published());
     }
 }
 

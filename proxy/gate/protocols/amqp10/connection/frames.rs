@@ -7,6 +7,7 @@ use parsers::amqp10::{
 use policy::OnOversize;
 
 use super::super::incoming::IncomingTransfer;
+use super::super::link::Node;
 use super::super::session::Session;
 use super::super::transactions::FailedTransactions;
 use super::super::{Halt, unexpected};
@@ -108,7 +109,14 @@ impl Connection {
 
         let opened = self.sides.of(from).layer == Layer::Opened;
         if opened && let Some(transfer) = common_transfer(header, input) {
-            return self.transfer(from, header, &transfer, input, recorder);
+            let incoming = IncomingTransfer {
+                from,
+                header,
+                transfer: &transfer,
+                input,
+                odd_len: 0,
+            };
+            return self.transfer(&incoming, recorder);
         }
 
         let ceiling = self.guard.max_control_size();
@@ -135,7 +143,17 @@ impl Connection {
             body.check_sizes()?;
         }
         if body.descriptor == Descriptor::Transfer {
-            return self.transfer(from, header, &body.transfer()?, input, recorder);
+            let incoming = IncomingTransfer {
+                from,
+                header,
+                transfer: &body.transfer()?,
+                input,
+                odd_len: body.odd_transfer_len(),
+            };
+            return self.transfer(&incoming, recorder);
+        }
+        if (from, body.descriptor) == (Side::Client, Descriptor::Attach) {
+            self.check_target(&body)?;
         }
         if (from, body.descriptor) == (Side::Client, Descriptor::Begin)
             && self.is_begin_early(header.channel)
@@ -255,21 +273,45 @@ impl Connection {
         }
     }
 
+    /// Checks that a client's sender cannot get the limit of one target, while the broker finds another with a lower limit.
+    fn check_target(&self, body: &Performative<'_>) -> Result<(), Halt> {
+        let Some(limits) = self.guard.limits().filter(|_| self.guard.may_be_proton_j()) else {
+            return Ok(());
+        };
+        if body.has_one_target() {
+            return Ok(());
+        }
+
+        let attach = body.attach()?;
+        let lowest = limits.floor(Side::Client.direction());
+        if attach.role != Role::Sender || Node::of(&attach.target).highest(limits) <= lowest {
+            return Ok(());
+        }
+        // The broker's open may show that it reads such values as sizegate does.
+        if matches!(
+            self.sides.broker.layer,
+            Layer::Header | Layer::Sasl | Layer::Open
+        ) {
+            return Err(Halt::Wait);
+        }
+        Err(Halt::Malformed(Malformed {
+            at: body.header.body_at(),
+            what: Fault::AmbiguousEnd,
+        }))
+    }
+
     fn transfer(
         &mut self,
-        from: Side,
-        header: &FrameHeader,
-        transfer: &Transfer<'_>,
-        input: &[u8],
+        incoming: &IncomingTransfer<'_>,
         recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
-        self.record_delivery_kind(from, transfer);
-        let incoming = &IncomingTransfer {
+        let IncomingTransfer {
             from,
             header,
             transfer,
-            input,
-        };
+            ..
+        } = *incoming;
+        self.record_delivery_kind(from, transfer);
         let Some(at) = self.session_of(from, header.channel) else {
             return self.transfer_without_session(incoming, recorder);
         };

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use parsers::Parsed;
-use parsers::amqp10::{Terminus, message_to, routing_key};
+use parsers::amqp10::{Fault, Malformed, Terminus, has_one_address, message_to, routing_key};
 use policy::{ByteSize, Limit};
 
 use super::super::Halt;
-use super::super::head::{Announced, head};
+use super::super::head::{Announced, MessageHead, head};
 use super::super::incoming::IncomingTransfer;
 use crate::contract::{Direction, Limits, Phase, Side};
 use crate::guard::Guard;
@@ -88,7 +88,11 @@ impl LinkLimit {
                 limits.apply(direction, replace(address, &[link]))
             }
             Self::BySubject(_) | Self::ByMessage | Self::Control => {
-                limits.apply(direction, replace(address, &[to()?]))
+                let limit = limits.apply(direction, replace(address, &[to()?]));
+                match is_address_certain(incoming, &head, guard, limit, ceiling)? {
+                    true => limit,
+                    false => lower(limit, limits.limit(direction, b"")),
+                }
             }
         };
 
@@ -108,6 +112,32 @@ impl LinkLimit {
             Self::ByMessage | Self::BySubject(_) => limits.largest(Direction::ToBroker).size,
         };
         (size != 0).then_some(size)
+    }
+}
+
+/// Whether the broker finds the same `to` as sizegate, as far as another one could have a lower limit for this message.
+/// False if the head cannot be read far enough.
+fn is_address_certain(
+    incoming: &IncomingTransfer<'_>,
+    head: &MessageHead<'_>,
+    guard: &Guard,
+    limit: &Limit,
+    ceiling: usize,
+) -> Result<bool, Halt> {
+    let lowest = (guard.limits()).map_or(u64::MAX, |it| it.floor(incoming.from.direction()));
+    let fits_anywhere = incoming.is_last() && incoming.counted_len() as u64 <= lowest;
+    if fits_anywhere || limit.ceiling() <= lowest || !guard.may_be_proton_j() {
+        return Ok(true);
+    }
+
+    let at = incoming.transfer.payload_at;
+    match has_one_address(&head.payload, head.len, ceiling) {
+        Parsed::NeedMore(bytes) => Err(Halt::NeedMore(at + bytes)),
+        Parsed::Value(Some(false)) => Err(Halt::Malformed(Malformed {
+            at,
+            what: Fault::AmbiguousEnd,
+        })),
+        Parsed::Value(found) => Ok(found.is_some()),
     }
 }
 

@@ -99,13 +99,19 @@ impl Link {
             }
         }
 
+        let size = announced.size().max(incoming.counted_len() as u64);
         let mut delivery = Delivery::new(id, incoming.transfer, second, limit, announced);
         if self.sender == Side::Broker && delivery.may_exceed(incoming) {
-            delivery.set_envelope(incoming.envelope_len(ceiling)?);
+            let envelope = incoming.envelope_len(ceiling)?;
+            // Sections that are longer than their message are none.
+            if u64::from(envelope) <= size {
+                delivery.set_envelope(envelope);
+            }
         }
 
         // A message that exceeds its limit only in a later frame has no ids, because each compliant one would have to keep its own.
-        let ids = (delivery.exceeds_with(announced.size().max(incoming.payload_len() as u64)))
+        let ids = delivery
+            .exceeds_with(size)
             .then(|| head::ids(incoming, ceiling, frames))
             .transpose()?;
         Ok((delivery, ids))

@@ -187,7 +187,7 @@ impl Session {
     ) -> Result<Option<Halt>, Halt> {
         let from = incoming.from;
         let before = self.links[key].current().map(Delivery::size_so_far);
-        let size = before.unwrap_or(0) + incoming.payload_len() as u64;
+        let size = before.unwrap_or(0) + incoming.counted_len() as u64;
         let size = size.try_into().unwrap_or(usize::MAX);
         let ceiling = cx.guard.max_control_size();
         cx.guard.check_control(from, size, ceiling)?;
@@ -244,7 +244,7 @@ impl Session {
             })?;
 
             let received_id = deliveries.translator.as_ref().map_or(id, |it| it.next_id());
-            let order = match guard.may_join_links() {
+            let order = match guard.may_be_proton_j() {
                 true => IdOrder::Ascending,
                 false => IdOrder::Any,
             };
@@ -283,7 +283,7 @@ impl Session {
 
         deliveries.window.receive();
         let delivery = link.delivery();
-        delivery.count(incoming.transfer, incoming.payload_len());
+        delivery.count(incoming.transfer, incoming.counted_len());
         Ok((delivery, ids))
     }
 

@@ -155,10 +155,12 @@ fn a_failover_list_and_a_redirect_are_forwarded_and_noticed() {
 #[test]
 fn a_delivery_of_artemis_with_unreadable_annotations_is_rejected() {
     // A map that is longer than the frame, and no map at all.
-    for head in [&b"\0\x53\x72\xD1\0\0\xFF\xFF"[..], b"\0\x53\x72\xFF"] {
+    for head in [&b"\0\x53\x72\xC1\xFF\x02"[..], b"\0\x53\x72\xFF"] {
         let mut raw = before(ARTEMIS, OnOversize::Reject);
-        let frames = [brings(more(first(0)), head), brings(next(), &data(101))];
-        raw.is_kept(Side::Broker, &frames.concat());
+        raw.is_kept(
+            Side::Broker,
+            &brings(first(0), &[head, &data(101)].concat()),
+        );
         assert_eq!(
             first_state(&raw.received(Side::Broker))[..3],
             [0, 0x53, 0x25]

@@ -79,6 +79,12 @@ fn a_nested_value_passes_only_if_its_elements_fill_it() {
             state: Some(&state),
             ..first(0)
         };
-        assert_judged(Raw::start, &transfer(head, 10), fits);
+        let roomy = |terms| {
+            Raw::start(Terms {
+                limit: 400,
+                ..terms
+            })
+        };
+        assert_judged(roomy, &transfer(head, 10), fits);
     }
 }

@@ -6,6 +6,7 @@ mod ceilings;
 mod closing;
 mod credit;
 mod detaching;
+mod hiding;
 mod impatient;
 mod joining;
 mod late;

@@ -82,7 +82,7 @@ fn a_state_without_a_transaction_does_not_change_the_refusal() {
                 state: Some(&received),
                 ..first(0)
             },
-            101,
+            101 - received.len(),
         ),
     );
     raw.assert_rejected(0, 101);
