@@ -152,7 +152,7 @@ fn a_message_gets_the_higher_limit_of_its_address_only_if_no_broker_finds_anothe
         ),
         ([annotations(BARE_ARRAY), big.clone()], true),
         ([covering_header, big.clone()], true),
-        ([big.clone(), small.clone()], true),
+        ([big, small.clone()], true),
     ] {
         // A message that fits every limit needs no check.
         for (size, passes) in [(100, true), (200, !is_ambiguous)] {
