@@ -28,7 +28,6 @@ mod rules;
 #[cfg(test)]
 mod tests;
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
 pub use analysis::{
@@ -198,11 +197,6 @@ impl Policy {
         let quotas = self.quotas.iter().flat_map(Quotas::usage);
         let quotas = quotas.filter(|(quota, _)| quota.is_exemption());
         sizes.chain(quotas.map(|(quota, _)| &quota.rule))
-    }
-
-    /// Whether the login of a client with this address must be read before it is forwarded.
-    pub fn checks_login(&self, peer: IpAddr) -> bool {
-        !self.options.local_users.is_empty() && !peer.to_canonical().is_loopback()
     }
 
     /// Whether a user may only log in from a loopback address.

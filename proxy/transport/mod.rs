@@ -151,6 +151,28 @@ pub(crate) struct ClientOrigin {
     pub hop: Hop,
 }
 
+impl ClientOrigin {
+    /// The address by which rules, logs and tools know the client. Another host cannot claim a loopback address.
+    pub(crate) fn client(&self) -> SocketAddr {
+        match is_loopback(self.peer) && !is_loopback(self.hop.from) {
+            true => self.hop.from,
+            false => self.peer,
+        }
+    }
+
+    /// Whether the client may be on another host. The sidecar of a service mesh connects from loopback, but to the
+    /// pod's address.
+    pub(crate) fn is_remote(&self) -> bool {
+        ![self.peer, self.hop.from, self.hop.to]
+            .into_iter()
+            .all(is_loopback)
+    }
+}
+
+fn is_loopback(address: SocketAddr) -> bool {
+    address.ip().to_canonical().is_loopback()
+}
+
 /// The two ends of a TCP connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Hop {
@@ -172,6 +194,25 @@ pub(crate) fn canonical(address: SocketAddr) -> SocketAddr {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_client_is_local_only_if_all_its_addresses_are_loopback() {
+        let [local, near, far] = [127, 10, 192].map(|it| SocketAddr::from(([it, 0, 2, 1], 1)));
+        for (peer, from, to, client, is_remote) in [
+            (local, local, local, local, false),
+            (local, local, near, local, true),
+            (local, near, near, near, true),
+            (far, local, local, far, true),
+            (far, near, near, far, true),
+        ] {
+            let origin = ClientOrigin {
+                peer,
+                destination: local,
+                hop: Hop { from, to },
+            };
+            assert_eq!((origin.client(), origin.is_remote()), (client, is_remote));
+        }
+    }
 
     #[test]
     fn an_address_has_one_form() {

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use policy::Policy;
+
 use super::{BrokerView, Ceiling, PeerClose, Phase, Standing};
 
 /// What the sockets have shown before the first step.
@@ -11,12 +13,19 @@ pub struct SocketFacts {
     pub is_broker_plain: bool,
     /// The same for all clients of one broker.
     pub broker_key: u64,
-    /// Whether `--local-user` applies to the client, even if it has a loopback address.
+    /// Whether the client may be on another host, even if it has a loopback address.
     pub is_remote: bool,
     /// What the broker sees of the client's connection. [`Gate::admits_at`](super::Gate::admits_at) renews it.
     pub broker_view: BrokerView,
     /// Whether the client has paused between connecting and its first bytes, as some libraries do.
     pub has_client_paused: bool,
+}
+
+impl SocketFacts {
+    /// Whether `--local-user` applies to the client, so that its login must be read before it is forwarded.
+    pub fn checks_login(&self, policy: &Policy) -> bool {
+        self.is_remote && !policy.options().local_users.is_empty()
+    }
 }
 
 /// The state of a connection at one moment.

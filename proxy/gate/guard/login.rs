@@ -273,7 +273,7 @@ impl Guard {
     }
 
     pub(super) fn checks_login(&self) -> bool {
-        self.sockets.is_remote || self.settings.policy.checks_login(self.names.peer)
+        self.sockets.checks_login(&self.settings.policy)
     }
 }
 

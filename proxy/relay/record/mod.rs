@@ -38,7 +38,7 @@ use crate::services::telemetry::{
 };
 use crate::services::traffic::{ConnectionTraffic, ProblemKind};
 use crate::sockets::upstream::BrokerLeg;
-use crate::transport::{self, Hop};
+use crate::transport;
 
 /// Counts and logs what happens on one connection.
 #[derive(Debug)]
@@ -66,8 +66,6 @@ pub(super) struct ConnectionRecord {
     notices: NoticeState,
     broker: BrokerEvidence,
     tracer: Tracer,
-    /// Whether the client has a loopback address, but has dialled another one.
-    is_behind_mesh: bool,
     /// Whether the log has named the connection for the size of its tables.
     has_large_tables: bool,
     /// Whether the end of the connection has been counted.
@@ -125,7 +123,6 @@ impl ConnectionRecord {
             notices: NoticeState::default(),
             broker: BrokerEvidence::default(),
             tracer: Tracer::new(),
-            is_behind_mesh: false,
             has_large_tables: false,
             is_closed: false,
         })
@@ -379,19 +376,6 @@ impl ConnectionRecord {
     /// Replaces the socket's address with the client's real address from the PROXY header.
     pub(super) fn set_peer(&mut self, peer: SocketAddr) {
         self.details.peer = peer;
-    }
-
-    /// Records the client's TCP connection. The sidecar of a service mesh connects from loopback to the pod's address.
-    pub(super) fn set_hop(&mut self, hop: Hop) {
-        self.is_behind_mesh = hop.from.ip().is_loopback() && !hop.to.ip().is_loopback();
-    }
-
-    pub(super) fn is_behind_mesh(&self) -> bool {
-        self.is_behind_mesh
-    }
-
-    pub(super) fn is_client_remote(&self) -> bool {
-        self.is_behind_mesh || !self.details.peer.ip().to_canonical().is_loopback()
     }
 
     /// Records that the client must not get the rights of a local one.

@@ -1,13 +1,8 @@
 //! Protocol detection by the first bytes of a client.
 
-use std::net::IpAddr;
+use gate::protocols::{PROTOCOLS, Protocol, Recognition};
 
-use gate::protocols::{Opening, PROTOCOLS, Protocol, Recognition};
-use policy::Policy;
-
-use crate::relay::record::ConnectionRecord;
 use crate::sockets::listen::{ProxyHeaderMatch, match_proxy_header};
-use crate::transport::ClientOrigin;
 
 /// The result for a client's first bytes.
 #[derive(Clone, Copy, Debug)]
@@ -76,50 +71,9 @@ pub(super) fn may_be_amqp(greeting: &[u8]) -> bool {
             .all(|(byte, amqp)| byte == amqp)
 }
 
-/// Whether `--local-user` applies to a client. If so, it needs a known protocol, because another could hide its login.
-pub(super) fn is_remote(opening: &Opening<'_>, record: &ConnectionRecord) -> bool {
-    let policy = &opening.settings.policy;
-    policy.checks_login(opening.peer)
-        || record.is_behind_mesh() && !policy.options().local_users.is_empty()
-}
-
-/// The address by which the policy knows a client. A loopback address in a PROXY header from another
-/// host does not make a client local.
-pub(super) fn policy_address(policy: &Policy, origin: &ClientOrigin) -> IpAddr {
-    let (claimed, hop) = (origin.peer.ip(), origin.hop.from.ip());
-    if policy.checks_login(hop) && !policy.checks_login(claimed) {
-        hop
-    } else {
-        claimed
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use policy::{ByteSize, Limit, PolicySpec};
-
     use super::*;
-    use crate::transport::Hop;
-
-    #[test]
-    fn another_host_cannot_claim_a_loopback_address() {
-        let limit = Limit::new(ByteSize(0), "none");
-        let mut spec = PolicySpec::new(limit.clone(), limit);
-        spec.options.local_users = vec!["guest".into()];
-        let policy = Policy::compile(&spec);
-        let [local, from, remote] = [127, 10, 192].map(|first| ([first, 0, 2, 1], 1).into());
-        for (peer, expected) in [(local, from), (remote, remote)] {
-            let origin = ClientOrigin {
-                peer,
-                destination: local,
-                hop: Hop { from, to: local },
-            };
-            assert_eq!(
-                policy_address(&policy, &origin),
-                std::net::SocketAddr::ip(&expected)
-            );
-        }
-    }
 
     #[test]
     fn a_connect_is_mqtt_and_its_first_bytes_are_undecided() {

@@ -45,7 +45,7 @@ pub(in crate::relay) async fn start_relay<'a, S: Socket + Send + 'a>(
 ) -> Option<StartedRelay<'a, S>> {
     let buffers = &shared.services.pending_clients.large_buffers;
     let mut source = Source::with_memory(HandshakeMemory::new(buffers));
-    let mut greeting = Source::towards(match record.is_client_remote() {
+    let mut greeting = Source::towards(match sockets.is_remote {
         true => ReceiverKind::RemoteClient,
         false => ReceiverKind::LocalClient,
     });
@@ -58,7 +58,7 @@ pub(in crate::relay) async fn start_relay<'a, S: Socket + Send + 'a>(
             biased;
             greeted = detect_protocol(shared, &mut client, &mut source, opening, sockets) => greeted?,
             () = await_greeting(shared, &mut dial, &mut dialled, &mut greeting),
-                if !sockets.is_remote => {
+                if !sockets.checks_login(&opening.settings.policy) => {
                 (None, Opaque::new(opening) as Box<dyn Gate>)
             }
         };
@@ -275,12 +275,13 @@ async fn detect_protocol<S: Socket>(
             (Detection::ProxyHeader, _) => Reason::ProxyProtocol,
             (Detection::Unknown, OnUnknown::Close)
                 if is_http_check(source.input())
-                    && (policy.mode() != Mode::DryRun || sockets.is_remote) =>
+                    && (policy.mode() != Mode::DryRun || sockets.checks_login(policy)) =>
             {
                 answer_http_check(client).await;
                 Reason::Closed
             }
-            (Detection::Unknown, _) if sockets.is_remote => Reason::UnknownProtocol,
+            // Another protocol could hide the login.
+            (Detection::Unknown, _) if sockets.checks_login(policy) => Reason::UnknownProtocol,
             (Detection::Unknown, OnUnknown::Forward) if !may_carry_messages(source.input()) => {
                 return Ok((None, Opaque::new(opening)));
             }

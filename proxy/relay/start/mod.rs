@@ -33,7 +33,6 @@ use tokio::net::TcpStream;
 use tokio::time::Instant;
 use tracing::warn;
 
-use self::detect::{is_remote, policy_address};
 use self::dial_and_retry::{BrokerConnection, Dial, dial_again};
 use self::first_bytes::start_relay;
 use self::handshake::Handshake;
@@ -107,14 +106,14 @@ pub(super) async fn start_client(
     };
 
     let origin = incoming.origin;
-    record.set_hop(origin.hop);
+    record.set_peer(origin.client());
     let leg = leg.unwrap_or_else(|| BrokerLeg::to(route.broker(&origin.hop), route));
     record.await_answer(Arc::clone(&leg));
 
     let settings = shared.settings();
     let opening = Opening {
         settings: &settings,
-        peer: policy_address(&settings.policy, &origin),
+        peer: origin.client().ip(),
         server_name: incoming.server_name.as_deref(),
         subject: incoming.subject.as_deref(),
     };
@@ -128,9 +127,7 @@ pub(super) async fn start_client(
     let buffer = shared.memory().first_buffers().from_broker;
     let sizes = BrokerSizes::like(incoming.stream.socket(), buffer);
 
-    // A loopback address in a PROXY header from another host does not make a client local.
-    let is_kept_remote = !shared.flags.all_clients_local
-        && (record.is_client_remote() || !origin.hop.from.ip().to_canonical().is_loopback());
+    let is_kept_remote = origin.is_remote() && !shared.flags.all_clients_local;
     if is_kept_remote {
         record.keep_remote();
     }
@@ -161,7 +158,7 @@ pub(super) async fn start_client(
     let sockets = SocketFacts {
         is_broker_plain: !has_broker_tls,
         broker_key: BuildHasherDefault::<DefaultHasher>::new().hash_one(&leg.broker),
-        is_remote: is_remote(&opening, &record),
+        is_remote: origin.is_remote(),
         broker_view: match is_kept_remote {
             true => BrokerView::Undialled,
             false => BrokerView::Harmless,

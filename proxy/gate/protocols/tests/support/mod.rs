@@ -163,12 +163,14 @@ impl Terms {
     /// A gate with settings that other gates use too.
     pub(crate) fn open_with(&self, protocol: &str, settings: &Arc<Settings>) -> TestGate {
         let protocol = PROTOCOLS.iter().find(|known| known.name == protocol);
+        let opening = self.opening(settings);
         let sockets = SocketFacts {
+            is_remote: !opening.peer.to_canonical().is_loopback(),
             has_client_paused: self.has_paused,
             broker_view: self.view,
             ..SocketFacts::default()
         };
-        let gate = (protocol.expect("a protocol").open)(&self.opening(settings), sockets);
+        let gate = (protocol.expect("a protocol").open)(&opening, sockets);
         TestGate(Harness::new(gate), Arc::clone(settings))
     }
 
