@@ -5,7 +5,6 @@
 
 mod decrypt;
 pub(crate) mod descriptors;
-pub(crate) mod erlang_node;
 pub(crate) mod expected_panic;
 mod host_address;
 pub(crate) mod open_ports;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, ErrorKind};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
+use std::net::{IpAddr, SocketAddr, UdpSocket};
 
 /// A listening socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,10 +27,8 @@ enum TableOrder {
 
 /// All listening sockets. Those that share an address and an owner count once.
 pub(crate) fn listening() -> io::Result<BTreeMap<OpenPort, Inode>> {
-    // gVisor mixes listeners with connections. It calls itself Linux 4, or by its name.
-    let system = rustix::system::uname();
-    let release = system.release().to_string_lossy();
-    let order = match release.starts_with("4.") || release.contains("gvisor") {
+    // gVisor mixes listeners with connections.
+    let order = match super::is_gvisor() {
         true => TableOrder::Mixed,
         false => TableOrder::ListenersFirst,
     };
@@ -47,25 +45,6 @@ pub(crate) fn listening() -> io::Result<BTreeMap<OpenPort, Inode>> {
 /// Only an address of this namespace can be bound.
 pub(crate) fn is_own(ip: IpAddr) -> bool {
     ip.is_loopback() || UdpSocket::bind((ip, 0)).is_ok()
-}
-
-/// The socket that listens at `HOST:PORT` in this namespace, if only one account does. No name but `localhost` is looked up.
-pub(super) fn listener_at(server: &str) -> Option<(OpenPort, Inode)> {
-    let address = match server.strip_prefix("localhost:") {
-        Some(port) => SocketAddr::from((Ipv4Addr::LOCALHOST, port.parse().ok()?)),
-        None => server.parse().ok()?,
-    };
-    let ip = Some(address.ip().to_canonical()).filter(|ip| is_own(*ip))?;
-
-    let takes = |it: &SocketAddr| {
-        it.port() == address.port() && (it.ip() == ip || it.ip().is_unspecified())
-    };
-    let ports = listening().ok()?.into_iter();
-    let mut ports = ports.filter(|(port, _)| takes(&port.address));
-    let (first, inode) = ports.next()?;
-    ports
-        .all(|(port, _)| port.owner == first.owner)
-        .then_some((first, inode))
 }
 
 fn listeners_in(table: impl BufRead, order: TableOrder) -> io::Result<BTreeMap<OpenPort, Inode>> {

@@ -255,12 +255,16 @@ fn a_refusal_counts_under_a_vhost_that_the_broker_has_also_after_a_reload() {
     let (mut client, _rabbitmq) = amqp10_client(&conversation, "shop", "RabbitMQ", 8);
     client.send(message("amqp10", 0, 3_000));
     expect("shop", 1.0);
-    // The program that listens here is no Erlang node, so it may forward MQTT to another broker.
     let _device = send_by_mqtt(&conversation, "invented:lamp");
     expect("other", 4.0);
     let (mut client, _broker) = conversation.greeted("amqp091");
     client.send(message("amqp091", 0, 3_000));
     expect("prod", 1.0);
+
+    // A vhost that an AMQP client has opened counts in MQTT too, even if nothing has been refused there.
+    let _opened = amqp10_client(&conversation, "depot", "RabbitMQ", 8);
+    let _meter = send_by_mqtt(&conversation, "depot:meter");
+    expect("depot", 1.0);
 
     std::fs::write(&file, "--limit vhost:media=1Mi").unwrap();
     conversation.sidecar.signal("HUP");

@@ -24,6 +24,8 @@ pub enum RelayEvent {
 pub enum GateEvent {
     /// The broker has accepted the login, or sizegate has refused it.
     Login(LoginReport),
+    /// The broker has shown only after the login that it has the client's vhost, as RabbitMQ does in AMQP 1.0.
+    VhostConfirmed,
     /// The broker has shown its size limit.
     BrokerLimit(BrokerLimit),
     /// A side has sent something that its protocol does not allow. The text says what, and where.

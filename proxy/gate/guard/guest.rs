@@ -6,7 +6,7 @@
 use super::login::LoginState;
 use super::{Breach, Guard};
 use crate::contract::{BrokerView, GuestLogins, LoginRefusal};
-use crate::quirks::local_trust::LocalTrust;
+use crate::quirks::brokers::LocalTrust;
 
 /// Why a broker might take a login for that of `guest`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

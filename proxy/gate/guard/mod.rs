@@ -51,9 +51,8 @@ use crate::contract::{
     LoginRefusal, LoginReport, Notice, PeerClose, PerSide, Phase, QuotaNames, Reason, Recorder,
     Refusal, Remedy, Side, SocketFacts, Standing, VerdictKind,
 };
-use crate::quirks::amqp10_brokers::BrokerKind;
+use crate::quirks::brokers::{LocalTrust, Product};
 use crate::quirks::libraries::{Library, LibraryQuirks};
-use crate::quirks::local_trust::LocalTrust;
 use crate::settings::{Advertise, Opening, Settings};
 
 /// The shared part of the gate of one connection.
@@ -79,12 +78,9 @@ pub(crate) struct Guard {
     pub(crate) sockets: SocketFacts,
     pub(crate) deliveries: DeliveryKinds,
     pub(crate) job_supply: JobSupply,
-    /// The broker of an AMQP 1.0 connection. For RabbitMQ, `$cbs` and the like are ordinary queues.
-    broker: BrokerKind,
-    /// Whether the broker has called itself RabbitMQ, so that this is more than an assumption.
-    has_met_rabbitmq: bool,
+    pub(crate) broker: Product,
     /// Whether the broker of an AMQP 1.0 connection has begun a session.
-    pub(crate) has_broker_begun: bool,
+    has_broker_begun: bool,
     reading: ReadingMode,
     /// The first ceiling that the connection exceeded.
     exceeded: Option<Box<Ceiling>>,
@@ -150,8 +146,7 @@ impl Guard {
             sockets,
             deliveries: DeliveryKinds::default(),
             job_supply: JobSupply::default(),
-            broker: BrokerKind::default(),
-            has_met_rabbitmq: false,
+            broker: Product::Unknown,
             has_broker_begun: false,
             reading: ReadingMode::Frames,
             exceeded: None,
@@ -200,7 +195,7 @@ impl Guard {
             AddressSyntax::Name => self.identity().vhost.map(AcceptedVhost::Confirmed),
             // Other brokers accept any host name, and RabbitMQ sends its open even with a refusal.
             AddressSyntax::Node => {
-                let is_confirmed = self.has_met_rabbitmq && self.has_broker_begun;
+                let is_confirmed = self.broker.is_rabbitmq() && self.has_broker_begun;
                 self.identity()
                     .vhost
                     .filter(|_| is_confirmed)
@@ -279,7 +274,7 @@ impl Guard {
     pub(crate) fn identify(&mut self) {
         let policy = &self.settings.policy;
         let mut limits = self.names.limits(policy, self.grammar.addresses);
-        if self.broker == BrokerKind::RabbitMq {
+        if self.broker.may_be_rabbitmq() {
             limits.set_rabbitmq();
         }
         self.limits = Some(limits);
@@ -291,29 +286,18 @@ impl Guard {
         self.handshake.claim();
     }
 
-    /// Records the AMQP 1.0 broker. Until then sizegate assumes RabbitMQ, so that no message can pass as a management
-    /// request before the broker's open. An honest client has no credit by then.
-    pub(crate) fn set_broker(&mut self, broker: BrokerKind) {
-        self.broker = broker;
-        self.has_met_rabbitmq = broker == BrokerKind::RabbitMq;
-    }
-
     /// Records the broker that has sent this connection.start of AMQP 0-9-1.
     #[cold]
     pub(crate) fn read_broker_start(&mut self, frame: &[u8]) {
-        self.has_met_rabbitmq = BrokerKind::is_rabbitmq_start(frame);
-        self.trust = Some(LocalTrust::of_start(frame));
+        self.broker = Product::of_start(frame);
+        self.trust = Some(self.broker.local_trust());
     }
 
-    pub(crate) fn broker(&self) -> BrokerKind {
-        self.broker
-    }
-
-    /// Whether the AMQP 1.0 broker may use proton-j, which takes links of one name for one link, and finds another end in
-    /// some values. That is assumed until its open.
-    #[inline]
-    pub(crate) fn may_be_proton_j(&self) -> bool {
-        !self.has_met_rabbitmq && self.broker != BrokerKind::BrokerJ
+    /// Records that the broker of an AMQP 1.0 connection has begun a session.
+    pub(crate) fn broker_has_begun(&mut self) {
+        if !std::mem::replace(&mut self.has_broker_begun, true) && self.broker.is_rabbitmq() {
+            self.events.push(GateEvent::VhostConfirmed);
+        }
     }
 
     /// Records the product and the version that the client announces.
@@ -514,7 +498,7 @@ impl Guard {
             return Some(GateEvent::Login(LoginReport {
                 outcome,
                 remote_guest: self.remote_guest(),
-                has_met_rabbitmq: self.has_met_rabbitmq,
+                has_met_rabbitmq: self.broker.is_rabbitmq(),
                 trusts_own_address: self.trust == Some(LocalTrust::OwnAddress),
             }));
         }

@@ -8,7 +8,7 @@ use policy::{
 };
 
 use super::token::Token;
-use crate::quirks::amqp10_brokers::BrokerKind;
+use crate::quirks::brokers::Product;
 use crate::settings::Opening;
 
 /// The names of a client. Invalid UTF-8 is replaced, because no rule can contain it.
@@ -76,8 +76,8 @@ impl Names {
     }
 
     /// Moves the client to the virtual host in which this broker sees it.
-    pub(crate) fn settle_vhost(&mut self, broker: BrokerKind) {
-        if std::mem::take(&mut self.is_vhost_tentative) && broker == BrokerKind::RabbitMq {
+    pub(crate) fn settle_vhost(&mut self, broker: Product) {
+        if std::mem::take(&mut self.is_vhost_tentative) && broker.may_be_rabbitmq() {
             self.set_vhost(RABBITMQ_VHOST);
         }
     }

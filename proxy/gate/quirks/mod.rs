@@ -2,10 +2,9 @@
 //!
 //! A peer can announce anything. So a recognition never decides whether a message passes, only how sizegate answers.
 
-pub(crate) mod amqp10_brokers;
+pub(crate) mod brokers;
 pub(crate) mod emqx;
 pub(crate) mod libraries;
-pub(crate) mod local_trust;
 pub(crate) mod mosquitto;
 pub(crate) mod paho_java_3;
 pub(crate) mod rabbitmq;

@@ -251,7 +251,12 @@ impl ConnectionRecord {
                 if let Some(address) = self.broker.address() {
                     self.traffic.accepted_by(address);
                 }
+                self.remember_vhost(gate);
                 self.count_early_refusals(Some(gate));
+                return None;
+            }
+            GateEvent::VhostConfirmed => {
+                self.remember_vhost(gate);
                 return None;
             }
             GateEvent::BrokerLimit(ref limit) if limit.sign == LimitSign::Advertised => {

@@ -42,17 +42,25 @@ impl ConnectionRecord {
         self.protocol.denied(direction, action, vhost, group);
     }
 
+    /// Records a vhost that an AMQP broker has opened, so that it counts in MQTT's user names too.
+    pub(super) fn remember_vhost(&self, gate: &dyn Gate) {
+        if let Some(AcceptedVhost::Confirmed(vhost)) = gate.accepted_vhost() {
+            self.services.metrics.vhosts.open(vhost);
+        }
+    }
+
     /// The label of a vhost that no rule names, if the broker has that vhost.
     fn own_vhost_label(&self, gate: &dyn Gate) -> Option<String> {
         let services = &self.services;
         let labels = &services.metrics.vhosts;
         match gate.accepted_vhost()? {
             AcceptedVhost::Confirmed(vhost) => labels.label(vhost, VhostEvidence::Opened),
+            AcceptedVhost::InUserName(vhost) if labels.was_opened(vhost) => {
+                labels.label(vhost, VhostEvidence::Opened)
+            }
             AcceptedVhost::InUserName(vhost) => {
                 let is_declared = services.settings.current().mqtt.vhost == VhostSource::UserName;
-                let is_rabbitmq =
-                    is_declared || services.brokers.belongs_to_rabbitmq(self.broker.address()?);
-                is_rabbitmq.then(|| labels.label(vhost, VhostEvidence::Inferred))?
+                is_declared.then(|| labels.label(vhost, VhostEvidence::Declared))?
             }
             AcceptedVhost::Awaited => None,
         }

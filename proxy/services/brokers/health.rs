@@ -17,7 +17,6 @@ use super::cuts::Cuts;
 use super::limits::BrokerLimits;
 use crate::services::lock::lock;
 use crate::services::traffic::SizeClass;
-use crate::transport::erlang_node::ErlangNode;
 
 /// The state of all brokers, by their address as in the log.
 #[derive(Debug)]
@@ -46,8 +45,6 @@ pub(crate) struct BrokerState {
     pub(crate) trusts_all: bool,
     /// The logins that it has accepted from an address that is not loopback, since it was last down.
     remote_guests: GuestLogins,
-    /// The latest answer of [`BrokerStates::belongs_to_rabbitmq`], and its time.
-    node_check: Option<(bool, Instant)>,
     is_configured: bool,
     was_ever_up: bool,
     last_client: Option<Instant>,
@@ -113,33 +110,6 @@ impl BrokerStates {
         if let Some(state) = lock(&self.states).get_mut(broker) {
             state.is_rabbitmq = is_rabbitmq;
         }
-    }
-
-    /// Whether the node that listens on this broker's port also listens on one that has called itself RabbitMQ.
-    /// Its port for MQTT never does.
-    pub(crate) fn belongs_to_rabbitmq(&self, broker: &str) -> bool {
-        self.shares_node(broker, ErlangNode::at)
-    }
-
-    fn shares_node(&self, broker: &str, node_at: impl Fn(&str) -> Option<ErlangNode>) -> bool {
-        let states = lock(&self.states);
-        let checked = states.get(broker).and_then(|state| state.node_check);
-        if let Some((answer, _)) = checked.filter(|(_, at)| at.elapsed() < NODE_CHECK_LASTS) {
-            return answer;
-        }
-        let known = states.iter().filter(|(_, state)| state.is_rabbitmq);
-        let known = Vec::from_iter(known.map(|(address, _)| address.clone()));
-        if known.is_empty() || !states.contains_key(broker) {
-            return false;
-        }
-        drop(states);
-
-        let is_known = |node| known.iter().any(|address| node_at(address) == Some(node));
-        let answer = node_at(broker).is_some_and(is_known);
-        if let Some(state) = lock(&self.states).get_mut(broker) {
-            state.node_check = Some((answer, Instant::now()));
-        }
-        answer
     }
 
     /// See [`BrokerState::is_rabbitmq`].
@@ -342,8 +312,6 @@ impl BrokerState {
 const RETRY_AFTER: Duration = Duration::from_secs(30);
 /// The maximum number of original destinations.
 const MAX_LEARNED: usize = 64;
-/// Reading the kernel's tables takes milliseconds, so a flood of refusals must not repeat it.
-const NODE_CHECK_LASTS: Duration = Duration::from_secs(10);
 /// Room for all protocols of the original destinations, and for the configured brokers.
 const MAX_SERVED: usize = 4 * MAX_LEARNED;
 /// The time without a client after which an unreachable original destination is forgotten, if another
@@ -356,30 +324,6 @@ mod tests {
 
     const UP: &Result<(), ()> = &Ok(());
     const DOWN: &Result<(), ()> = &Err(());
-
-    #[tokio::test(start_paused = true)]
-    async fn a_port_belongs_to_rabbitmq_only_while_one_node_listens_on_both() {
-        let brokers = brokers();
-        let all = ["amqp", "mqtt", "emqx", "far"];
-        for broker in all {
-            brokers.dialled(broker, UP);
-        }
-        let belong = |nodes: [Option<u32>; 4]| {
-            let nodes = BTreeMap::from_iter(all.into_iter().zip(nodes));
-            let node_at = |broker: &str| nodes[broker].map(ErlangNode::Process);
-            ["mqtt", "emqx", "far"].map(|broker| brokers.shares_node(broker, node_at))
-        };
-
-        let nodes = [Some(7), Some(7), Some(8), None];
-        assert_eq!(belong(nodes), [false; 3]);
-        brokers.set_rabbitmq("amqp", true);
-        assert_eq!(belong(nodes), [true, false, false]);
-
-        let swapped = [Some(9), None, Some(9), None];
-        assert_eq!(belong(swapped), [true, false, false]);
-        tokio::time::advance(NODE_CHECK_LASTS).await;
-        assert_eq!(belong(swapped), [false, true, false]);
-    }
 
     fn brokers() -> BrokerStates {
         BrokerStates::new(IntGauge::new("up", "up").unwrap())

@@ -6,7 +6,7 @@ use super::Halt;
 use super::incoming::IncomingTransfer;
 use crate::contract::Side;
 use crate::guard::Guard;
-use crate::quirks::amqp10_brokers::{ARTEMIS_ORIGINS, BrokerKind};
+use crate::quirks::brokers::{ARTEMIS_ORIGINS, Product};
 
 /// The outcome for a refused delivery.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -29,14 +29,14 @@ impl RefusalOutcome {
         address: &str,
         guard: &Guard,
     ) -> Result<Self, Halt> {
-        let broker = guard.broker();
+        let broker = guard.broker;
         Ok(match (incoming.from, broker) {
             (Side::Client, _) if broker.is_mirror(address) => Self::Accepted,
             // The operator may have given the queue a way to get rid of rejected messages.
             (Side::Broker, _) if guard.insists_on_reject() => Self::Rejected,
-            (Side::Broker, BrokerKind::BrokerJ) => Self::Undeliverable,
+            (Side::Broker, Product::BrokerJ) => Self::Undeliverable,
             // Other messages are better dead-lettered: they would pile up in their queue, and stop it once it pages.
-            (Side::Broker, BrokerKind::Artemis)
+            (Side::Broker, Product::Artemis)
                 if has_returned(incoming, address, guard.max_control_size())? =>
             {
                 Self::Undeliverable

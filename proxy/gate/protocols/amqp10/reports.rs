@@ -106,7 +106,7 @@ fn hints(refusal: &Refusal, known: Hints, precision: Precision, guard: &Guard) -
     };
     if refusal.direction == Direction::ToBroker {
         let address = refusal.address.as_deref().unwrap_or_default();
-        if guard.broker().is_mirror(address) {
+        if guard.broker.is_mirror(address) {
             hints.remedy = Some(Remedy::ExemptMirror);
         } else if refusal.action == Action::Drop {
             hints.missed_answer = Some(MissedAnswer::Settled);

@@ -87,7 +87,7 @@ impl EndHandler for Connection {
             may_return_jobs: self.sides.broker.close != Close::Held
                 || self.guard.job_supply.has_skipped_job()
                 || any_link(Session::may_return_jobs),
-            stops_in_silence: self.guard.broker().ignores_echo(),
+            stops_in_silence: self.guard.broker.ignores_echo(),
             ..ConsumerStatus::default()
         }
     }

@@ -275,7 +275,11 @@ impl Connection {
 
     /// Checks that a client's sender cannot get the limit of one target, while the broker finds another with a lower limit.
     fn check_target(&self, body: &Performative<'_>) -> Result<(), Halt> {
-        let Some(limits) = self.guard.limits().filter(|_| self.guard.may_be_proton_j()) else {
+        let Some(limits) = self
+            .guard
+            .limits()
+            .filter(|_| self.guard.broker.may_be_proton_j())
+        else {
             return Ok(());
         };
         if body.has_one_target() {

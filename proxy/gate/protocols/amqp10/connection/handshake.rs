@@ -12,8 +12,7 @@ use super::{Connection, Layer};
 use crate::contract::{Ending, LoginRefusal, Reason, Recorder, Side};
 use crate::guard::Login;
 use crate::protocols::OnUnknown;
-use crate::quirks::amqp10_brokers::{BrokerKind, may_ignore_early_begin};
-use crate::quirks::local_trust::LocalTrust;
+use crate::quirks::brokers::Product;
 use crate::walk::{FrameHandler, arrived};
 
 /// The choices of a handshake that its later frames depend on.
@@ -186,7 +185,9 @@ impl Connection {
         let open = body.open()?;
         // The client gets sizegate's open in place of the broker's, so that it reads the refusal with it.
         if from == Side::Broker {
-            self.guard.set_trust(LocalTrust::of_open(body))?;
+            let broker = Product::of_open(body);
+            self.guard.set_trust(broker.local_trust())?;
+            self.guard.broker = broker;
         }
         let peer = self.sides.of_mut(from);
         peer.layer = Layer::Opened;
@@ -203,15 +204,14 @@ impl Connection {
             self.guard
                 .set_library(property("product"), property("version"));
         } else {
-            self.guard.set_broker(BrokerKind::of(body));
-            self.negotiation.answers_early_begin = !may_ignore_early_begin(body);
+            self.negotiation.answers_early_begin = !self.guard.broker.may_ignore_early_begin();
             self.guard.accept();
         }
 
         // Either side may send its open first. The names are known with the client's, and final with both.
         if self.is_opened(Side::Broker) {
             if self.is_opened(Side::Client) {
-                let broker = self.guard.broker();
+                let broker = self.guard.broker;
                 self.guard.names_mut().settle_vhost(broker);
             }
             self.guard.identify();

@@ -50,7 +50,9 @@ impl Connection {
             None => Some(self.add_session(recorder)?),
         };
         let at = at.ok_or_else(|| unexpected(&body.header))?;
-        self.guard.has_broker_begun |= from == Side::Broker;
+        if from == Side::Broker {
+            self.guard.broker_has_begun();
+        }
         self.sides.of_mut(from).channels.insert(channel, at);
         self.with_session(at, |session, cx| session.begin(from, channel, &begin, cx));
         Ok(())

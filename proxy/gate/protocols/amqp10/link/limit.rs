@@ -11,7 +11,6 @@ use super::super::head::{Announced, MessageHead, head};
 use super::super::incoming::IncomingTransfer;
 use crate::contract::{Direction, Limits, Phase, Side};
 use crate::guard::Guard;
-use crate::quirks::amqp10_brokers::BrokerKind;
 
 /// The limit of the messages of a link.
 #[derive(Clone, Debug)]
@@ -62,7 +61,7 @@ impl LinkLimit {
         let limit = match self {
             Self::One(limit) => limit,
             Self::BySubject(link)
-                if link.starts_with(EXCHANGE) || guard.broker() == BrokerKind::RabbitMq =>
+                if link.starts_with(EXCHANGE) || guard.broker.may_be_rabbitmq() =>
             {
                 let key = arrived(routing_key(&head.payload, head.len, ceiling))?;
                 let start = Some(link.trim_end_matches('/')).filter(|it| !it.is_empty());
@@ -126,7 +125,7 @@ fn is_address_certain(
 ) -> Result<bool, Halt> {
     let lowest = (guard.limits()).map_or(u64::MAX, |it| it.floor(incoming.from.direction()));
     let fits_anywhere = incoming.is_last() && incoming.counted_len() as u64 <= lowest;
-    if fits_anywhere || limit.ceiling() <= lowest || !guard.may_be_proton_j() {
+    if fits_anywhere || limit.ceiling() <= lowest || !guard.broker.may_be_proton_j() {
         return Ok(true);
     }
 

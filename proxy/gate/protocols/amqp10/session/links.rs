@@ -115,14 +115,14 @@ impl Session {
         let (Some(namesakes), Some(limits)) = (&self.namesakes, cx.guard.limits()) else {
             return false;
         };
-        cx.guard.may_be_proton_j() && namesakes.would_capture(attach, &self.links, limits)
+        cx.guard.broker.may_be_proton_j() && namesakes.would_capture(attach, &self.links, limits)
     }
 
     /// Records the name of a link after its first attach, or after the answer to that.
     fn track_name(&mut self, key: LinkKey, cx: &Context<'_>) {
         let link = &self.links[key];
         match cx.guard.limits() {
-            _ if !cx.guard.may_be_proton_j() => self.namesakes = None,
+            _ if !cx.guard.broker.may_be_proton_j() => self.namesakes = None,
             Some(limits) if link.awaits_attach() => {
                 let namesakes = self.namesakes.get_or_insert_default();
                 namesakes.add(key, &self.links, limits);

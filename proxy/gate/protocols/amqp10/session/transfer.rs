@@ -244,7 +244,7 @@ impl Session {
             })?;
 
             let received_id = deliveries.translator.as_ref().map_or(id, |it| it.next_id());
-            let order = match guard.may_be_proton_j() {
+            let order = match guard.broker.may_be_proton_j() {
                 true => IdOrder::Ascending,
                 false => IdOrder::Any,
             };

@@ -128,7 +128,9 @@ impl Harness {
         loop {
             match self.events.pop_front().or_else(|| self.gate.poll_event())? {
                 GateEvent::Login(login) => assert_eq!(self.login.replace(login), None),
-                GateEvent::BrokerLimit(_) | GateEvent::Malformed(..) => {}
+                GateEvent::VhostConfirmed
+                | GateEvent::BrokerLimit(_)
+                | GateEvent::Malformed(..) => {}
                 GateEvent::Notice(notice) => return Some(notice),
             }
         }
