@@ -1,5 +1,6 @@
 """Valid conversations in AMQP 1.0."""
 
+import dataclasses
 import itertools
 from collections.abc import Sequence
 from random import Random
@@ -23,12 +24,20 @@ CODES = {
 }
 NAMES = {code: name for name, code in CODES.items()}
 ACCEPTED, SOURCE, TARGET, COORDINATOR, DECLARE = 0x24, 0x28, 0x29, 0x30, 0x31
-PROPERTIES, DATA, VALUE = 0x73, 0x75, 0x77
+HEADER, DELIVERY_ANNOTATIONS, MESSAGE_ANNOTATIONS, PROPERTIES, DATA, VALUE = 0x70, 0x71, 0x72, 0x73, 0x75, 0x77
+LIST, MAP = 0xD0, 0xD1
 NULL, TRUE, FALSE = b"\x40", b"\x41", b"\x42"
 EXEMPT = [b"$cbs", b"$management", b"/management", b"activemq.management"]
 """The addresses of management requests, which may exceed the limit."""
 SPECIAL_LINKS = ["oversized", "reattached", "roomy", "exempt", "coordinator", "anonymous"]
 WINDOW = 1_000
+
+
+@dataclasses.dataclass(eq=False, kw_only=True)
+class Described(Block):
+    """A list or a map behind a descriptor. Its first part is the count."""
+
+    code: int
 
 
 class Amqp10(Protocol):
@@ -226,9 +235,10 @@ def performative(
     return Frame(name, [Block("frame", lambda length: number(length + 4, 4), parts)], answer)
 
 
-def described(code: int, fields: list[Part]) -> Block:
+def described(code: int, fields: list[Part], constructor: int = LIST) -> Described:
     count = Field("count", number(len(fields), 4), [number(len(fields) + step, 4) for step in (-5, -2, -1, 1, 2)])
-    return Block("list", lambda length: bytes([0, 0x53, code, 0xD0]) + number(length, 4), [count, *fields])
+    head = bytes([0, 0x53, code, constructor])
+    return Described("list", lambda length: head + number(length, 4), [count, *fields], code=code)
 
 
 def data(payload: bytes) -> Block:

@@ -23,6 +23,8 @@ from sites import JAVA, RABBITMQ, ROOT, accepts, wait_for
 MQTT_PORT, AMQP_PORT, EPMD_PORT, NODE_PORT = 1883, 5672, 4369, 25_672
 SIZEGATE_OFFSET = 10_000
 """A sizegate listens this far above the port of its broker."""
+PLAIN_JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
+"""Starts Java without the libraries of tests/clients/java."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -50,6 +52,7 @@ class Broker:
     services: list[Service]
     ready_file: str = "."
     """A file that exists once the broker is ready, if its port opens earlier."""
+    is_in_short_run: bool = True
 
 
 def mosquitto(program: str | Path, folder: Path) -> list[str | Path]:
@@ -84,12 +87,17 @@ def artemis(folder: Path) -> list[str | Path]:
     return [JAVA, "Artemis", folder, "", *(f"tcp://127.0.0.1:{port}" for port in (MQTT_PORT, AMQP_PORT))]
 
 
+def older_artemis(folder: Path) -> list[str | Path]:
+    libraries = f"{ROOT}/target/test-java/classes.jar:{ROOT}/target/test-older-artemis/libraries/*"
+    return [*PLAIN_JAVA, "-Xmx512m", "-cp", libraries, "Artemis", folder, "", f"tcp://127.0.0.1:{AMQP_PORT}"]
+
+
 def activemq(_folder: Path) -> list[str | Path]:
     debian = ["activemq/lib/*", "activemq/lib/optional/*", "java/mqtt-client.jar", "java/hawtdispatch.jar"]
     libraries = [f"/usr/share/{it}" for it in [*debian, "java/hawtdispatch-transport.jar"]]
     libraries.append(f"{ROOT}/target/test-activemq/libraries/*")
     connectors = f"mqtt://127.0.0.1:{MQTT_PORT},amqp://127.0.0.1:{AMQP_PORT}"
-    java = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", ":".join(libraries)]
+    java = [*PLAIN_JAVA, "-cp", ":".join(libraries)]
     start = ["org.apache.activemq.console.command.ShellCommand", "start"]
     return [*java, *start, f"broker:({connectors})?persistent=false&useJmx=false&advisorySupport=false"]
 
@@ -101,6 +109,7 @@ def broker_j(folder: Path) -> list[str | Path]:
 # The slow ones come first, so that the last to finish is a fast one.
 BROKERS = {
     "artemis": Broker(artemis, [MQTT_3, MQTT_5, AMQP_10]),
+    "artemis-2.44": Broker(older_artemis, [AMQP_10], is_in_short_run=False),
     "rabbitmq-3": Broker(lambda folder: rabbitmq("3", folder), [MQTT_3, AMQP_091, RABBITMQ_AMQP_10]),
     "rabbitmq-4": Broker(lambda folder: rabbitmq("4", folder), [MQTT_3, MQTT_5, AMQP_091, RABBITMQ_AMQP_10]),
     "broker-j": Broker(broker_j, [BROKER_J_AMQP_091, AMQP_10], ready_file="ready"),

@@ -18,12 +18,14 @@ from brokers import BROKERS, Service, running
 from play import prove_liveness
 from trial import Trial
 
-SHORT_RUN = "0..300"
+SHORT_RUN = range(300)
 MAX_BROKERS = 2
 """The brokers that run side by side."""
 
 
 def services(arguments: argparse.Namespace, broker: str) -> list[Service]:
+    if not arguments.seeds and not BROKERS[broker].is_in_short_run:
+        return []
     return [it for it in BROKERS[broker].services if re.search(arguments.only, f"{broker} {it.name}")]
 
 
@@ -33,7 +35,7 @@ def play_broker(arguments: argparse.Namespace) -> int:
     for service in services(arguments, arguments.broker):
         title = f"{arguments.broker} {service.name}"
         command = shlex.join(["python3", "-B", sys.argv[0], str(arguments.program), "--shrink", "--only", title])
-        trials.append(Trial(title, service, arguments.seeds, command, shrinks=arguments.shrink))
+        trials.append(Trial(title, service, arguments.seeds or SHORT_RUN, command, shrinks=arguments.shrink))
 
     while unfinished := [trial for trial in trials if trial.pending()]:
         with (
@@ -66,8 +68,10 @@ def play_all(arguments: argparse.Namespace) -> int:
     return int(bool(failed))
 
 
-def seed_range(text: str) -> range:
-    first, end = (text or SHORT_RUN).split("..")
+def seed_range(text: str) -> range | None:
+    if not text:
+        return None
+    first, end = text.split("..")
     if not (seeds := range(int(first), int(end))):
         raise ValueError(text)
     return seeds
@@ -76,7 +80,8 @@ def seed_range(text: str) -> range:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program", type=Path, help="a build of sizegate")
-    parser.add_argument("--seeds", type=seed_range, default="", metavar="FIRST..END", help=f"by default {SHORT_RUN}")
+    seeds = f"by default 0..{SHORT_RUN.stop}; this flag adds the broker of `tests/steps/tools older-artemis`"
+    parser.add_argument("--seeds", type=seed_range, metavar="FIRST..END", help=seeds)
     parser.add_argument("--only", default="", metavar="REGEX", help="play only what matches, such as 'rabbitmq-4 MQTT'")
     parser.add_argument("--shrink", action="store_true", help="print the frames that each failure needs")
     parser.add_argument("--broker", help=argparse.SUPPRESS)

@@ -13,8 +13,10 @@ from collections.abc import Callable
 from random import Random
 from typing import Self
 
+from amqp10 import Amqp10
 from brokers import SIZEGATE_OFFSET, Service
 from damage import Damage
+from nesting import Nesting
 from protocol import ADDED_BY_BROKERS, FEED, FITTING, LIMIT, MARKER, OVERSIZED, Arrival, Protocol, filler
 from wire import Frame, encode, encode_frames
 
@@ -28,6 +30,8 @@ LAST_WORDS = {"close", "end", "connection.close", "channel.close"}
 """After these frames of a broker, an awaited answer is unlikely."""
 FED = b"f"
 """Fills the messages for a receiver. It may also get larger ones of its own from the roomy address."""
+NESTING_PERIOD = 3
+"""In AMQP 1.0, one of so many seeds gets its damage from nesting.py."""
 addresses = itertools.count()
 
 
@@ -112,6 +116,10 @@ class Play:
     def of_seed(cls, service: Service, seed: int) -> Self:
         random, address = Random(seed), new_address()
         protocol = service.protocol(address)
+        if isinstance(protocol, Amqp10) and seed % NESTING_PERIOD == 0:
+            nesting = Nesting(random, protocol)
+            return cls(service, address, nesting.frames, nesting.apply())
+
         frames = protocol.receiver(random) if random.random() < 0.15 else protocol.sender(random)
         return cls(service, address, frames, Damage(random, protocol, frames).apply())
 
