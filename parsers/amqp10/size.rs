@@ -32,13 +32,13 @@ pub fn size_before_body(payload: &[u8]) -> u64 {
     walk(payload, &mut end).map_or(0, |_| end as u64)
 }
 
-/// The length of the header and the annotations at the front of `payload`, which brokers add or change (AMQP 1.0 §3.2).
+/// The length of the sections in front of the body, which brokers add or change. ActiveMQ Classic even adds properties.
 /// No more than `most` bytes are counted or asked for, apart from the head of a section.
 pub fn envelope_len(payload: &[u8], most: usize) -> Parsed<usize> {
     let mut at = 0;
     while at < most {
         match section_at(payload, at) {
-            Ok(Parsed::Value((HEADER..=MESSAGE_ANNOTATIONS, end))) => at = end,
+            Ok(Parsed::Value((HEADER..BODY_FIRST, end))) => at = end,
             Ok(Parsed::NeedMore(bytes)) if bytes <= most + MAX_SECTION_HEAD => {
                 return Parsed::NeedMore(bytes);
             }
@@ -86,7 +86,6 @@ const MAX_SECTION_HEAD: usize = 64;
 /// body.
 const MOST_SECTIONS: usize = 7;
 const HEADER: u8 = 0x70;
-const MESSAGE_ANNOTATIONS: u8 = 0x72;
 /// The code of data, which is followed by those of amqp-sequence and amqp-value.
 const BODY_FIRST: u8 = 0x75;
 const BODY_LAST: u8 = 0x77;

@@ -62,6 +62,8 @@ enum Backlog {
         next: u32,
         until: Instant,
     },
+    /// The client went on at this time. It may have sent these further messages long ago, and left.
+    Passed(Instant),
 }
 
 impl Takeover {
@@ -242,12 +244,12 @@ impl Takeover {
         let from_client = directions.of(Side::Client);
         let read = from_client.received();
         let is_drained = from_client.awaits() == Awaited::Input;
-        if unread == 0 && is_drained && !is_within_message {
-            return true;
-        }
-
-        self.backlog = Some(match backlog {
+        let backlog = match backlog {
             Backlog::Unawaited => Backlog::Arrived(read + unread),
+            _ => backlog,
+        };
+        self.backlog = Some(match backlog {
+            Backlog::Arrived(_) if unread == 0 && is_drained && !is_within_message => return true,
             Backlog::Arrived(end)
                 if self.is_accepted() && (read > end || read == end && is_drained) =>
             {
@@ -256,10 +258,13 @@ impl Takeover {
                     until: now + patience,
                 }
             }
-            Backlog::Arrived(_) => backlog,
-            Backlog::Read { next, until } => {
-                return sent.wrapping_sub(next).cast_signed() >= 0 || now >= until && is_drained;
+            Backlog::Read { next, until }
+                if sent.wrapping_sub(next).cast_signed() >= 0 || now >= until && is_drained =>
+            {
+                Backlog::Passed(now)
             }
+            Backlog::Passed(since) => return now >= since + READ_TIME,
+            _ => backlog,
         });
         false
     }

@@ -43,7 +43,7 @@ pub(super) struct Delivery {
     change: Option<Box<Rewrite>>,
     /// Payload bytes that this change removes.
     shortening: u64,
-    /// The broker's header and annotations, which a receive limit ignores.
+    /// The sections before the body, which a receive limit ignores.
     envelope: u16,
     /// Whether its frames are dropped.
     is_refused: bool,

@@ -57,7 +57,7 @@ impl<'a> IncomingTransfer<'a> {
     }
 
     /// The bytes of this first frame that a receive limit ignores, so that a message that has fitted a send limit also
-    /// fits an equal receive limit. A publisher can write annotations too, so they are ignored only up to a bound.
+    /// fits an equal receive limit. A publisher can write such sections too, so they are ignored only up to a bound.
     pub(super) fn envelope_len(&self, ceiling: usize) -> Result<u16, Halt> {
         let readable = self.payload_len().min(ceiling);
         let payload = self.payload();

@@ -54,10 +54,9 @@ impl Content {
         Self { marked, ..self }
     }
 
-    /// The length of its header and annotations.
+    /// The length of its sections before the body.
     pub fn envelope_len(self) -> usize {
-        let properties = false;
-        Self { properties, ..self }.head().len()
+        self.head().len()
     }
 
     /// The length of the mark.

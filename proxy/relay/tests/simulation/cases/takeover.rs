@@ -217,6 +217,21 @@ async fn a_login_without_an_id_waits_for_the_last_picture_of_its_user() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_login_without_an_id_waits_for_all_pictures_that_a_slow_link_still_carries() {
+    let mut site = Site::with(Setting::default().shared(), Transport::Tcp, &CAMERA).await;
+    let pictures = support::message("mqtt", 0, 400).repeat(3);
+    let mut halves = pictures.chunks(pictures.len().div_ceil(6));
+    site.old.client.send(halves.next().unwrap());
+    let mut new = site.connect(&CAMERA, BROKER_IS_UP).await;
+    for half in halves {
+        assert_eq!(site.wait(&mut new, SECOND / 100).await, None);
+        site.old.client.send(half);
+    }
+    site.old.client.socket.close();
+    assert_eq!(site.wait(&mut new, SECOND).await, None);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_quiet_neighbour_without_an_id_delays_no_login() {
     for transport in [Transport::Tcp, Transport::Tls, Transport::WebSocket] {
         let mut site = Site::with(Setting::default().shared(), transport, &CAMERA).await;

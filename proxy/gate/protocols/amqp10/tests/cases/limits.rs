@@ -351,11 +351,11 @@ fn only_its_own_management_address_is_exempt_in_front_of_rabbitmq() {
 }
 
 #[test]
-fn a_receive_limit_ignores_a_kibibyte_of_header_and_annotations() {
+fn a_receive_limit_ignores_a_kibibyte_of_the_sections_before_the_body() {
     let envelope = |len: usize| {
         let header = b"\0\x53\x70\xC0\x02\x01\x41";
         let size = (len - header.len() - 8) as u32;
-        let mut sections = [&header[..], b"\0\x53\x72\xD1", &size.to_be_bytes()].concat();
+        let mut sections = [&header[..], b"\0\x53\x74\xD1", &size.to_be_bytes()].concat();
         sections.resize(len, 0x40);
         sections
     };

@@ -194,7 +194,7 @@ impl Ends<'_> {
         }
     }
 
-    /// A receive limit ignores the header and the annotations.
+    /// A receive limit ignores the sections before the body.
     fn is_over(&self, sent: &Sent) -> bool {
         let (size, content) = (sent.delivery.size(), sent.delivery.content);
         match self.side == Side::Broker && content.is_message(size) {
