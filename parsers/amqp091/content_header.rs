@@ -93,6 +93,11 @@ pub fn copies(properties: &[u8]) -> impl Iterator<Item = &[u8]> {
     headers.strings_in(&[b"CC", b"BCC"])
 }
 
+/// Whether the properties, which begin with the property flags, have a reply-to.
+pub fn has_reply_to(properties: &[u8]) -> bool {
+    short(properties).is_ok_and(|(_, flags)| flags & 1 << 9 != 0)
+}
+
 /// The message-id and the correlation-id in the properties, which begin with the property flags.
 ///
 /// ```text

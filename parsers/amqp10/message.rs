@@ -8,7 +8,7 @@ use super::fault::Fault;
 use super::fields::{binary, optional, text, ulong};
 use super::list::list;
 use super::nested::has_one_end;
-use super::size::section_at;
+use super::size::{MAX_SECTION_HEAD, section_at};
 use super::value::value_len;
 use crate::{MessageId, MessageIds, Parsed};
 
@@ -29,26 +29,38 @@ pub fn message_to(payload: &[u8], payload_len: usize, ceiling: usize) -> Parsed<
     as_text(message_field(payload, payload_len, ceiling, TO))
 }
 
-/// Whether each known broker finds the same `to` in a message; `None` if that cannot be told from the bytes that
-/// [`message_to`] may read.
+/// Whether each known broker finds the same `to` in a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AddressCheck {
+    /// They all do.
+    Certain,
+    /// They do, unless the next frame brings [a further section with an address](ends_addresses).
+    CertainSoFar,
+    /// That cannot be told from the bytes that [`message_to`] may read.
+    Unread,
+    /// One may find another.
+    Ambiguous,
+}
+
+/// Checks the sections in which a broker looks for `to`.
 ///
 /// A section before the application-properties could hide other properties, and Artemis lets a later section replace an
 /// earlier one of its kind.
-pub fn has_one_address(payload: &[u8], payload_len: usize, ceiling: usize) -> Parsed<Option<bool>> {
+pub fn check_address(payload: &[u8], payload_len: usize, ceiling: usize) -> Parsed<AddressCheck> {
     let readable = payload_len.min(ceiling);
     let payload = payload.get(..readable).unwrap_or(payload);
     let wait = |bytes| match bytes <= readable {
         true => Parsed::NeedMore(bytes),
-        false => Parsed::Value(None),
+        false => Parsed::Value(AddressCheck::Unread),
     };
 
     let (mut at, mut seen) = (0, 0_u8);
-    loop {
+    while at < payload_len {
         let (code, end) = match section_at(payload, at) {
             Ok(Parsed::Value((code @ HEADER..=PROPERTIES, end))) => (code, end),
             Ok(Parsed::NeedMore(bytes)) => return wait(bytes),
             // No broker looks for an address behind another section, or behind bytes that are none.
-            Ok(Parsed::Value(_)) | Err(_) => return Parsed::Value(Some(true)),
+            Ok(Parsed::Value(_)) | Err(_) => return Parsed::Value(AddressCheck::Certain),
         };
         let Some(section) = payload.get(at..end) else {
             return wait(end);
@@ -56,10 +68,22 @@ pub fn has_one_address(payload: &[u8], payload_len: usize, ceiling: usize) -> Pa
 
         let kind = 1 << (code - HEADER);
         if seen & kind != 0 || !has_one_end(section) {
-            return Parsed::Value(Some(false));
+            return Parsed::Value(AddressCheck::Ambiguous);
         }
         seen |= kind;
         at = end;
+    }
+    Parsed::Value(AddressCheck::CertainSoFar)
+}
+
+/// Whether the payload of a later frame begins with a section behind which no broker looks for `to`.
+pub fn ends_addresses(payload: &[u8], payload_len: usize) -> Parsed<bool> {
+    match section_at(payload, 0) {
+        Ok(Parsed::Value((code, _))) => Parsed::Value(code > PROPERTIES),
+        Ok(Parsed::NeedMore(bytes)) if bytes <= payload_len.min(MAX_SECTION_HEAD) => {
+            Parsed::NeedMore(bytes)
+        }
+        _ => Parsed::Value(false),
     }
 }
 

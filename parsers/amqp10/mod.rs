@@ -48,7 +48,9 @@ pub use fault::{Fault, Malformed};
 pub use flow::{FLOW_PROPERTIES, Flow, flow_properties};
 pub use frame_header::{Channel, FrameHeader, FrameType, Handle, frame_header};
 pub use identity::{Mechanism, authorization_identity, identity};
-pub use message::{has_one_address, message_ids, message_to, routing_key};
+pub use message::{
+    AddressCheck, check_address, ends_addresses, message_ids, message_to, routing_key,
+};
 pub use patch::Change;
 pub use performative::{Fields, Performative, performative};
 pub use protocol_header::{Protocol, ProtocolHeader, protocol_header};

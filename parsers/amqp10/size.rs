@@ -81,7 +81,7 @@ pub(super) fn section_at(payload: &[u8], at: usize) -> Result<Parsed<(u8, usize)
 }
 
 /// Enough for the longest symbolic descriptor, a constructor and a size.
-const MAX_SECTION_HEAD: usize = 64;
+pub(super) const MAX_SECTION_HEAD: usize = 64;
 /// The number of section types, of which each may occur once. rhea writes the footer before the
 /// body.
 const MOST_SECTIONS: usize = 7;

@@ -1,5 +1,7 @@
 //! The AMQP libraries that need special treatment, by the product and the version that they announce.
 
+use parsers::amqp091::{has_reply_to, headers};
+
 use crate::text::cut;
 
 /// The product and the version in a client's properties.
@@ -74,6 +76,12 @@ impl LibraryQuirks {
             doubts_rollbacks: product.split(' ').next() == Some("QpidJMS"),
         }
     }
+}
+
+/// Whether the sender of a message with these properties waits for a reply, and reads a return while it does. Celery
+/// gives each task a reply-to.
+pub(crate) fn awaits_reply(properties: &[u8]) -> bool {
+    has_reply_to(properties) && headers(properties).is_none_or(|it| it.longstr(b"task").is_none())
 }
 
 /// The three numbers of a version. One that is missing or has a suffix, as in `5.4.2rc1`, counts as 0.

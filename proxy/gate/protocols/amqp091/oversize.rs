@@ -13,7 +13,7 @@ use crate::contract::{
     Escalation, Hints, MissedAnswer, Recorder, Refusal, RefusedIds, Remedy, Side,
 };
 use crate::guard::{Circumstances, Excess};
-use crate::quirks::libraries::NackHandling;
+use crate::quirks::libraries::{NackHandling, awaits_reply};
 use crate::quirks::rabbitmq;
 use crate::settings::repeats::{Attempt, PublisherKey};
 use crate::walk::MAX_TO_SEND;
@@ -285,12 +285,14 @@ impl Connection {
         })
     }
 
-    /// Whether a return would cost the sender a later message. An application that sets `mandatory` expects returns.
+    /// Whether a return would cost the sender a later message. An application that sets `mandatory` expects returns,
+    /// and a caller would wait for its reply forever.
     fn would_raise_return(&self, incoming: &IncomingContent<'_>, state: &ChannelState) -> bool {
         matches!(incoming.method, ContentMethod::Publish(publish) if !publish.mandatory)
             && matches!(state.mode, ChannelMode::Plain)
             && self.guard.library_quirks().raises_returns
             && !self.guard.insists_on_reject()
+            && !self.properties(incoming).is_ok_and(awaits_reply)
     }
 
     /// The action on a message over its limit.

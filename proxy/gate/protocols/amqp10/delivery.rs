@@ -1,8 +1,10 @@
 //! One delivery: its size, and what happens to its frames.
 
-use parsers::amqp10::{Edit, Transfer};
+use parsers::Parsed;
+use parsers::amqp10::{Edit, Transfer, ends_addresses};
 use policy::{Action, Limit, OnOversize};
 
+use super::Halt;
 use super::answer::RefusalOutcome;
 use super::head::Announced;
 use super::incoming::{IncomingTransfer, txn_id};
@@ -129,7 +131,7 @@ impl Delivery {
         let precision = match self.announced {
             _ if !transfer.more => Precision::Exact,
             Announced::Whole(size) if self.bytes < size => Precision::Exact,
-            Announced::Whole(_) | Announced::AtLeast(_) => Precision::LowerBound,
+            _ => Precision::LowerBound,
         };
         Some(Cause::too_large(self.size(), precision, self.exceeded()?))
     }
@@ -137,6 +139,32 @@ impl Delivery {
     /// The received size. After the last frame, this is the size of the message.
     pub(super) fn size_so_far(&self) -> u64 {
         self.bytes.saturating_sub(self.shortening)
+    }
+
+    /// Reads a later frame. If that may bring another address, the first one no longer raises the limit.
+    pub(super) fn read_on(
+        &mut self,
+        incoming: &IncomingTransfer<'_>,
+        guard: &Guard,
+    ) -> Result<(), Halt> {
+        let (Announced::Open(size), 1..) = (self.announced, incoming.payload_len()) else {
+            return Ok(());
+        };
+        let is_certain = match ends_addresses(incoming.payload(), incoming.payload_len()) {
+            Parsed::Value(is_certain) => is_certain,
+            Parsed::NeedMore(len) => {
+                return Err(Halt::NeedMore(incoming.transfer.payload_at + len));
+            }
+        };
+
+        self.announced = Announced::AtLeast(size);
+        if let (false, Some(own), Some(limits)) = (is_certain, &mut self.limit, guard.limits()) {
+            let without_address = limits.limit(incoming.from.direction(), b"");
+            if without_address.ceiling() < own.ceiling() {
+                *own = without_address.clone();
+            }
+        }
+        Ok(())
     }
 
     /// Counts a frame.

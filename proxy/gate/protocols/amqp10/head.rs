@@ -31,6 +31,8 @@ pub(super) enum Announced {
     Whole(u64),
     /// The body begins beyond the bytes that were read, for example behind a huge property.
     AtLeast(u64),
+    /// The first frame has ended behind the properties that have raised the limit. The next could bring other ones.
+    Open(u64),
 }
 
 impl Default for Announced {
@@ -41,7 +43,7 @@ impl Default for Announced {
 
 impl Announced {
     pub(super) fn size(self) -> u64 {
-        let (Self::Whole(size) | Self::AtLeast(size)) = self;
+        let (Self::Whole(size) | Self::AtLeast(size) | Self::Open(size)) = self;
         size
     }
 }

@@ -8,6 +8,7 @@ use policy::{AddressSyntax, ByteSize, Direction, Limit, Limits, Policy, PolicySp
 use super::words::packet;
 use crate::contract::LoginRefusal::{LocalUser, NoUser, Unreadable};
 use crate::contract::Side::Client;
+use crate::contract::SocketFacts;
 use crate::guard::{Breach, Grammar, Guard, Login};
 use crate::protocols::tests::support::Terms;
 use crate::protocols::{Opening, Settings};
@@ -44,7 +45,10 @@ fn guard(policy: Policy, subject: Option<&str>) -> Guard {
     };
     Guard::new(
         &opening,
-        Default::default(),
+        SocketFacts {
+            is_remote: true,
+            ..SocketFacts::default()
+        },
         Grammar {
             addresses: AddressSyntax::Name,
             repeats_login: false,

@@ -78,3 +78,19 @@ fn an_older_py_amqp_keeps_its_confirms_on_a_channel_that_sizegate_has_closed() {
         gate.forwards(Client, channel_open(channel));
     }
 }
+
+#[test]
+fn a_request_is_returned_to_py_amqp_but_a_task_of_celery_is_not() {
+    let request = b"\x02\0\x01q";
+    let task = b"\x22\0\0\0\0\x0B\x04taskS\0\0\0\x01t\x01q";
+    for (properties, action) in [(&request[..], Action::Reject), (task, Action::Drop)] {
+        let mut gate = announcing(Terms::DEFAULT, "py-amqp", "5.4.2");
+        let message = Message::on(2, 101);
+        let header = message.header_with(properties);
+        gate.drops(
+            Client,
+            [message.publish(), header, message.body_in(101)].concat(),
+        );
+        assert_eq!(gate.refused()[0].1, action);
+    }
+}

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use parsers::Parsed;
-use parsers::amqp10::{Fault, Malformed, Terminus, has_one_address, message_to, routing_key};
+use parsers::amqp10::{
+    AddressCheck, Fault, Malformed, Terminus, check_address, message_to, routing_key,
+};
 use policy::{ByteSize, Limit};
 
 use super::super::Halt;
@@ -49,7 +51,7 @@ impl LinkLimit {
             return Ok((None, Announced::default()));
         };
 
-        let head = head(incoming, ceiling, frames)?;
+        let mut head = head(incoming, ceiling, frames)?;
         let direction = incoming.from.direction();
         let arrived = |field| match field {
             Parsed::Value(text) => Ok(text),
@@ -88,9 +90,26 @@ impl LinkLimit {
             }
             Self::BySubject(_) | Self::ByMessage | Self::Control => {
                 let limit = limits.apply(direction, replace(address, &[to()?]));
-                match is_address_certain(incoming, &head, guard, limit, ceiling)? {
-                    true => limit,
-                    false => lower(limit, limits.limit(direction, b"")),
+                match check_raised_limit(incoming, &head, guard, limit, ceiling)? {
+                    AddressCheck::Certain => limit,
+                    AddressCheck::CertainSoFar
+                        if incoming.is_last() || matches!(head.size, Announced::Whole(_)) =>
+                    {
+                        limit
+                    }
+                    AddressCheck::CertainSoFar if head.len == incoming.payload_len() => {
+                        head.size = Announced::Open(head.size.size());
+                        limit
+                    }
+                    AddressCheck::CertainSoFar | AddressCheck::Unread => {
+                        lower(limit, limits.limit(direction, b""))
+                    }
+                    AddressCheck::Ambiguous => {
+                        return Err(Halt::Malformed(Malformed {
+                            at: incoming.transfer.payload_at,
+                            what: Fault::AmbiguousEnd,
+                        }));
+                    }
                 }
             }
         };
@@ -115,28 +134,22 @@ impl LinkLimit {
 }
 
 /// Whether the broker finds the same `to` as sizegate, as far as another one could have a lower limit for this message.
-/// False if the head cannot be read far enough.
-fn is_address_certain(
+fn check_raised_limit(
     incoming: &IncomingTransfer<'_>,
     head: &MessageHead<'_>,
     guard: &Guard,
     limit: &Limit,
     ceiling: usize,
-) -> Result<bool, Halt> {
+) -> Result<AddressCheck, Halt> {
     let lowest = (guard.limits()).map_or(u64::MAX, |it| it.floor(incoming.from.direction()));
     let fits_anywhere = incoming.is_last() && incoming.counted_len() as u64 <= lowest;
     if fits_anywhere || limit.ceiling() <= lowest || !guard.broker.may_be_proton_j() {
-        return Ok(true);
+        return Ok(AddressCheck::Certain);
     }
 
-    let at = incoming.transfer.payload_at;
-    match has_one_address(&head.payload, head.len, ceiling) {
-        Parsed::NeedMore(bytes) => Err(Halt::NeedMore(at + bytes)),
-        Parsed::Value(Some(false)) => Err(Halt::Malformed(Malformed {
-            at,
-            what: Fault::AmbiguousEnd,
-        })),
-        Parsed::Value(found) => Ok(found.is_some()),
+    match check_address(&head.payload, head.len, ceiling) {
+        Parsed::NeedMore(bytes) => Err(Halt::NeedMore(incoming.transfer.payload_at + bytes)),
+        Parsed::Value(check) => Ok(check),
     }
 }
 

@@ -6,7 +6,7 @@ use policy::Limit;
 use super::super::Halt;
 use super::super::connection::Context;
 use super::super::delivery::Delivery;
-use super::super::head;
+use super::super::head::{self, Announced};
 use super::super::incoming::IncomingTransfer;
 use super::super::refuse::Cause;
 use super::super::session::Rivals;
@@ -93,8 +93,12 @@ impl Link {
                 .filter_map(|it| it.limit(self.sender, limits))
             {
                 let theirs = rival.of_message(incoming, guard, &mut None, ceiling, frames)?;
+                let is_open = [announced, theirs.1].map(|it| matches!(it, Announced::Open(_)));
                 if ceiling_of(&theirs.0) < ceiling_of(&limit) {
                     (limit, announced) = theirs;
+                }
+                if is_open.contains(&true) {
+                    announced = Announced::Open(announced.size());
                 }
             }
         }

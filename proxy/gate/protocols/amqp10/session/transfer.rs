@@ -279,6 +279,8 @@ impl Session {
                 deliveries.number_from(id);
             }
             link.begin(delivery);
+        } else {
+            link.delivery().read_on(incoming, cx.guard)?;
         }
 
         deliveries.window.receive();

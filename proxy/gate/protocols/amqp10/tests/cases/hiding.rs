@@ -68,7 +68,7 @@ fn the_odd_fields_of_all_frames_add_up() {
     let state = described(0x24, &[&data(60)]);
     raw.passes(Client, &transfer_with(b"\x41", &[NULL, &state], 1));
     raw.sends(Client, &transfer_with(b"\x42", &[NULL, &state], 0));
-    raw.assert_detached(OUT);
+    assert!(matches!(raw.refused()[..], [size] if size > 100));
 }
 
 /// The attach of a sender with this default outcome in its source, and with further fields in its target.
@@ -175,4 +175,35 @@ fn a_message_gets_the_higher_limit_of_its_address_only_if_no_broker_finds_anothe
             }
         }
     }
+}
+
+#[test]
+fn a_streamed_message_keeps_the_limit_of_its_address_unless_other_properties_follow() {
+    let properties = |to| described(0x73, &[NULL, NULL, &text(to)]);
+    let anonymous = || {
+        // With a window of one frame, the first frame is judged without the next.
+        let start = Start {
+            broker_window: 1,
+            ..Start::USUAL
+        };
+        let mut raw = Raw::begun(under(&["address:big=200"]), start, None);
+        raw.attach(&Attach {
+            target: node(None),
+            ..link("link", OUT, Role::Sender)
+        });
+        raw
+    };
+
+    for (behind, passes) in [(vec![], true), (properties("small"), false)] {
+        let mut raw = anonymous();
+        raw.passes(Client, &carries(more(first(0)), &properties("big")));
+        raw.sends(Broker, &flow(BROKER, window(1, 10, 0)));
+        let rest = carries(next(), &[behind, data(150)].concat());
+        rest.chunks(1).for_each(|it| raw.sends(Client, it));
+        assert_eq!(raw.refused().is_empty(), passes);
+    }
+
+    let subject = text(&"s".repeat(150));
+    let without_body = described(0x73, &[NULL, NULL, &text("big"), &subject]);
+    anonymous().passes(Client, &carries(first(0), &without_body));
 }
