@@ -36,7 +36,7 @@ pub use analysis::{
     WhyNot, differences, explain_action, explain_quotas, lifted_quotas, mistake, shadowed_ids,
     shadowed_rules, united,
 };
-pub use decide::client_rules::{ClientNames, ClientRule};
+pub use decide::client_rules::{Alias, ClientNames, ClientRule};
 pub use decide::denials::Denials;
 pub use decide::limits::Limits;
 pub use decide::quota::{Quota, QuotaKind, Quotas, Share};
@@ -224,6 +224,12 @@ impl Policy {
     /// Finds the limits for a client. This is done once per connection.
     pub fn identify(self: &Arc<Self>, who: &Identity<'_>, syntax: AddressSyntax) -> Limits {
         Limits::new(self, who, syntax)
+    }
+
+    /// Finds the limits for a client with several names. For each message, the smallest applies.
+    pub fn limits(self: &Arc<Self>, names: &ClientNames<'_>) -> Limits {
+        let own = self.identify(&names.own, names.syntax);
+        names.others.iter().fold(own, Limits::or_known_as)
     }
 
     /// Every label that [`Limits::vhost_label`] can return, so that the metrics start at zero: the

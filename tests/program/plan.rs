@@ -2,9 +2,11 @@
 
 use std::fs;
 
+use data_encoding::BASE64URL_NOPAD;
 use serde_json::Value;
 
 use crate::snapshot::{printed, run, save_snapshot, send};
+use crate::support::mqtt::{Connect, Version, sized_publish};
 use crate::support::{Conversation, program};
 
 #[test]
@@ -142,4 +144,65 @@ fn strict_also_stops_a_file_that_is_doubtful_empty_or_without_a_default() {
     }
     let misspelt = run(folder, &["paln"]).stderr;
     assert!(String::from_utf8_lossy(&misspelt).contains("did you mean sizegate plan?"));
+}
+
+#[test]
+fn a_rule_for_any_name_of_a_login_stops_the_file_if_the_gate_would_apply_it() {
+    let parts = [r#"{"alg":"HS256"}"#, r#"{"sub":"bob"}"#, "signature"];
+    let token = parts.map(|it| BASE64URL_NOPAD.encode(it.as_bytes()));
+    let token = token.join(".");
+    let folder = tempfile::tempdir().unwrap();
+    let (folder, file) = (folder.path(), folder.path().join("new"));
+
+    for (user, password, selector) in [
+        (None, &*token, "user:bob"),
+        (Some("alice"), &token, "user:bob"),
+        (Some("alice"), &token, "user:alice"),
+        (Some("shop:alice"), &token, "vhost:shop,user:bob"),
+        (Some("shop:bob"), "secret", "vhost:shop,user:bob"),
+    ] {
+        fs::write(&file, "").unwrap();
+        let flag = format!("--limits-file={}", file.display());
+        let node = Conversation::start(&["--max-message-size=1Mi", &flag]);
+        let (mut client, _broker) = node.client_with(&Connect {
+            user,
+            password: Some(password),
+            ..Connect::new(Version::V5, "cam")
+        });
+        let message = sized_publish(Version::V5, 0, "files/a", 20_000);
+        client.send(&message);
+        (node.sidecar).metric_becomes("sizegate_messages_total", &[], 1.0);
+        save_snapshot(&node, &folder.join("node"));
+
+        for line in [
+            format!("--deny {selector}"),
+            format!("--limit {selector}=1Ki"),
+        ] {
+            fs::write(&file, &line).unwrap();
+            let output = run(folder, &["plan", "new", "--from", "node"]);
+            assert_eq!(output.status.code(), Some(2), "{user:?} {line} {output:?}");
+        }
+
+        node.sidecar.signal("HUP");
+        (node.sidecar).metric_becomes("sizegate_limits_reloads_total", &[], 1.0);
+        client.send(&message);
+        (node.sidecar).metric_becomes("sizegate_messages_denied_total", &[], 1.0);
+    }
+}
+
+#[test]
+fn a_snapshot_has_no_alias_of_a_masked_user() {
+    let secret = "A1b2C3d4E5f6G7h8I9j0K1l2";
+    let node = Conversation::start(&["--max-message-size=1Mi"]);
+    let (mut client, _broker) = node.client_with(&Connect {
+        user: Some(&format!("shop:{secret}")),
+        password: None,
+        ..Connect::new(Version::V5, "cam")
+    });
+    client.send(sized_publish(Version::V5, 0, "files/a", 20_000));
+    (node.sidecar).metric_becomes("sizegate_messages_total", &[], 1.0);
+
+    let listen = node.sidecar.listen().to_string();
+    let snapshot = printed(".".as_ref(), &["snapshot", &listen]);
+    assert!(snapshot.contains("files/a") && !snapshot.contains(secret));
 }

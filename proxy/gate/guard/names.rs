@@ -234,7 +234,7 @@ impl Names {
     /// The limits for these names.
     pub(super) fn limits(&self, policy: &Arc<Policy>, syntax: AddressSyntax) -> Limits {
         let mut names = self.all(syntax);
-        let mut limits = policy.identify(&names.own, syntax);
+        let mut limits = policy.limits(&names);
         if self.is_unverified {
             limits.set_unverified_user();
         }
@@ -243,7 +243,7 @@ impl Names {
         if policy.is_debugged(&names) {
             limits.set_debugged();
         }
-        names.others.iter().fold(limits, Limits::or_known_as)
+        limits
     }
 
     /// The rule that denies the client. It also sees an id that the broker has assigned, because the log shows that.

@@ -47,6 +47,32 @@ impl<'a> ClientNames<'a> {
     }
 }
 
+/// One of the [`ClientNames::others`]. It differs from the client's own names only in these.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "the fields are named after the selectors")]
+pub struct Alias {
+    pub vhost: Option<Box<str>>,
+    pub user: Option<Box<str>>,
+}
+
+impl Alias {
+    pub(crate) fn of(who: &Identity<'_>) -> Self {
+        Self {
+            vhost: who.vhost.map(Into::into),
+            user: who.user.map(Into::into),
+        }
+    }
+
+    /// A client's own names, with these instead.
+    pub fn within<'a>(&'a self, own: &Identity<'a>) -> Identity<'a> {
+        Identity {
+            vhost: self.vhost.as_deref(),
+            user: self.user.as_deref(),
+            ..*own
+        }
+    }
+}
+
 impl Policy {
     /// A user and a client id that can stand for masked ones, to which the gate has applied this rule. Each is none
     /// unless a wildcard of the rule has matched a hidden part.

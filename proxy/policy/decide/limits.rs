@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::client_rules::Alias;
 use super::management::ManagementNodes;
 use super::size_rules::{ApplicableRules, SizeRules};
 use crate::matcher::clients::{Labels, Reading};
@@ -21,8 +22,8 @@ pub struct Limits {
     syntax: AddressSyntax,
     /// The limits that can apply to the client, for each direction.
     applicable: Both<ApplicableRules>,
-    /// The applicable limits for the other names under which the broker may know the client.
-    others: Box<[Both<ApplicableRules>]>,
+    /// The other names under which the broker may know the client, with their applicable limits.
+    others: Box<[(Alias, Both<ApplicableRules>)]>,
     /// The labels under which the client is counted.
     labels: Labels,
     has_unverified_user: bool,
@@ -52,7 +53,7 @@ impl Limits {
 
     /// Also applies the rules for other names under which the broker may know the client. For each
     /// message, the smallest of the limits applies.
-    pub fn or_known_as(mut self, who: &Identity<'_>) -> Self {
+    pub(crate) fn or_known_as(mut self, who: &Identity<'_>) -> Self {
         let client = self.policy.clients.know(Reading::complete(*who));
         let other = Both::new(|it| self.sizes(it).applicable_to(&client, self.syntax));
         let lower = |own: &mut ApplicableRules, other: &ApplicableRules| {
@@ -60,8 +61,17 @@ impl Limits {
         };
         lower(&mut self.applicable.to_broker, &other.to_broker);
         lower(&mut self.applicable.to_client, &other.to_client);
-        self.others = self.others.into_iter().chain([other]).collect();
+        self.others = self
+            .others
+            .into_iter()
+            .chain([(Alias::of(who), other)])
+            .collect();
         self
+    }
+
+    /// The other names by which these limits were found.
+    pub fn aliases(&self) -> impl Iterator<Item = &Alias> {
+        self.others.iter().map(|(alias, _)| alias)
     }
 
     /// Notes that a rule for the user name of the client can only lower its limits.
@@ -131,7 +141,7 @@ impl Limits {
     pub fn heeds_addresses(&self, direction: Direction) -> bool {
         let heeds =
             |applicable: &Both<ApplicableRules>| !applicable.get(direction).scopes.is_empty();
-        heeds(&self.applicable) || self.others.iter().any(heeds)
+        heeds(&self.applicable) || self.others.iter().any(|(_, it)| heeds(it))
     }
 
     /// The limit for messages to or from `address`.
@@ -229,7 +239,7 @@ impl Limits {
         };
         (
             decide(&self.applicable),
-            self.others.iter().filter_map(decide),
+            self.others.iter().filter_map(move |(_, it)| decide(it)),
         )
     }
 

@@ -131,6 +131,7 @@ async fn only_the_first_cuts_of_each_listed_sender_cause_a_port_check() {
             has_rule: false,
             is_verified: true,
             has_own_id: true,
+            aliases: None,
             reloads: 0,
             broker_limit: None,
             route: None,

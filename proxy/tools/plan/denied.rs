@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use super::change::PlannedChange;
 use crate::services::names::ClientKey;
-use crate::services::traffic::{ClientRow, MOST_CLIENTS};
+use crate::services::traffic::{ClientRow, MOST_CLIENTS, Note};
 use crate::tools::report::SPAN_SECONDS;
 use crate::tools::report::observed::Observed;
 
@@ -64,7 +64,7 @@ fn all_seen(observed: &Observed) -> impl Iterator<Item = Seen<'_>> {
         peers.map(|peer| Seen::of_row(row, peer))
     });
     let notes = observed.notes();
-    let notes = notes.map(|note| Seen::new(&note.client, note.peer, Some(note.syntax)));
+    let notes = notes.map(|note| Seen::new(&note.client, note.peer, Some(note)));
 
     // Subscribers that share an id, or a client in a loop, may never have had a message.
     let loops = observed.problems.iter().filter(|it| it.client_id.is_some());
@@ -76,7 +76,8 @@ fn all_seen(observed: &Observed) -> impl Iterator<Item = Seen<'_>> {
             user: problem.id().and(problem.client.as_deref()),
             client: problem.client_id.as_deref(),
             peer,
-            syntax: AddressSyntax::Topic,
+            note: None,
+            is_mqtt: true,
         })
     });
 
@@ -176,27 +177,27 @@ struct Seen<'a> {
     user: Option<&'a str>,
     client: Option<&'a str>,
     peer: IpAddr,
-    syntax: AddressSyntax,
+    /// One of its messages, which knows its other names.
+    note: Option<&'a Note>,
+    is_mqtt: bool,
 }
 
 impl<'a> Seen<'a> {
-    fn new(names: &'a ClientKey, peer: IpAddr, syntax: Option<AddressSyntax>) -> Self {
+    fn new(names: &'a ClientKey, peer: IpAddr, note: Option<&'a Note>) -> Self {
         Self {
             vhost: names.vhost.as_deref(),
             user: names.user.as_deref(),
             client: names.client.as_deref(),
             peer,
+            note,
             // Most AMQP clients have a vhost, and most MQTT clients have none.
-            syntax: syntax.unwrap_or(match names.vhost {
-                Some(_) => AddressSyntax::Name,
-                None => AddressSyntax::Topic,
-            }),
+            is_mqtt: names.vhost.is_none(),
         }
     }
 
     fn of_row(row: &'a ClientRow, peer: IpAddr) -> Self {
         let noted = row.peaks.sightings().next();
-        Self::new(&row.sums.client, peer, noted.map(|it| it.note.syntax))
+        Self::new(&row.sums.client, peer, noted.map(|it| &*it.note))
     }
 
     fn names(&self) -> ClientNames<'a> {
@@ -206,8 +207,12 @@ impl<'a> Seen<'a> {
             user: self.user,
             client: self.client,
         };
-        let known_as = split_user(&who, self.syntax);
-        ClientNames::new(who, known_as, self.syntax)
+        let syntax = match (self.note, self.is_mqtt) {
+            (Some(note), _) => return note.names_with(who),
+            (None, true) => AddressSyntax::Topic,
+            (None, false) => AddressSyntax::Name,
+        };
+        ClientNames::new(who, split_user(&who, syntax), syntax)
     }
 
     /// The rule that would deny it, unless it is denied today.

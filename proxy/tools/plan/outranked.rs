@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-use policy::{Comparison, Direction, PartlyKnown, Rule, RuleReach, split_user};
+use policy::{Comparison, Direction, PartlyKnown, Rule, RuleReach};
 
 use super::change::PlannedChange;
 use super::hidden::noted;
@@ -40,8 +40,8 @@ pub(super) fn find<'a>(
         }
 
         // RabbitMQ reads the MQTT user `shop:billing` as `billing` in `shop`.
-        let own = note.identity();
-        for who in [own].into_iter().chain(split_user(&own, note.syntax)) {
+        let names = note.names_with(note.identity());
+        for who in [names.own].into_iter().chain(names.others) {
             let mut message = PartlyKnown { who, ..noted(note) };
             message.hidden.aliases = false;
 

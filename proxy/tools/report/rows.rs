@@ -119,7 +119,7 @@ impl<'a> Rows<'a> {
             ..note.identity()
         };
         let known_as = split_user(&who, note.syntax);
-        let denial = policy.denying_rule(&ClientNames::new(who, known_as, note.syntax));
+        let denial = policy.denying_rule(&note.names_with(who));
         let further = known_as
             .iter()
             .flat_map(|other| policy.further_shares(other));

@@ -159,6 +159,9 @@ pub(super) struct Note {
     pub(super) verified_user: bool,
     /// Whether rules match its client id.
     pub(super) own_id: bool,
+    /// The vhost and the user of each other name by which rules have seen its client; none if these are unknown.
+    #[serde(default)]
+    pub(super) aliases: Option<Vec<[Option<Box<str>>; 2]>>,
     /// Whether it was judged by the limits of the snapshot.
     pub(super) current: bool,
     /// The age of the latest message that it stands for. Without it, that counts as seen when the snapshot was taken.

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use gate::RefusedIds;
-use policy::{AddressSyntax, Direction, HiddenNames, RuleLabel, VerdictKind};
+use policy::{AddressSyntax, Alias, Direction, HiddenNames, RuleLabel, VerdictKind};
 use tokio::time::Instant;
 
 use super::format::{self, Spans, Ways};
@@ -220,6 +220,9 @@ impl Loader<'_> {
             has_rule: note.has_rule,
             is_verified: note.verified_user,
             has_own_id: note.own_id,
+            aliases: (note.aliases.as_ref())
+                .filter(|all| all.len() <= MAX_ALIASES)
+                .map(|all| all.iter().map(alias).collect()),
             broker_limit: None,
             route: None,
             is_job_copy: false,
@@ -342,6 +345,14 @@ fn names(names: &format::Names) -> (ClientKey, IpAddr) {
     let texts = [&names.vhost, &names.user, &names.id].map(|it| it.as_deref().map(bounded));
     (ClientKey::of(texts, names.peer), names.peer)
 }
+
+fn alias(names: &[Option<Box<str>>; 2]) -> Alias {
+    let [vhost, user] = names.each_ref().map(|it| Some(text(it.as_ref()?).into()));
+    Alias { vhost, user }
+}
+
+/// More than any login has.
+const MAX_ALIASES: usize = 16;
 
 fn named_refusal(stored: &format::Ids) -> NamedRefusal {
     NamedRefusal {

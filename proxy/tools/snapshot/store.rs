@@ -215,6 +215,8 @@ fn note(note: &Note, last_seen: Instant, reloads: u32) -> format::Note {
         has_rule: note.has_rule,
         verified_user: note.is_verified,
         own_id: note.has_own_id,
+        aliases: (note.aliases.clone())
+            .map(|all| Vec::from_iter(all.into_iter().map(|it| [it.vhost, it.user]))),
         current: note.reloads == reloads,
         last_age: seconds(last_seen.elapsed()),
     }

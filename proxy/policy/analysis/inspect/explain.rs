@@ -153,11 +153,7 @@ impl Policy {
             syntax,
         } = *question;
 
-        let limits = known_as
-            .iter()
-            .fold(self.identify(&who, syntax), |limits, other| {
-                limits.or_known_as(other)
-            });
+        let limits = self.limits(&ClientNames::new(who, known_as, syntax));
         let chosen = limits.rule(direction, address.map(str::as_bytes).as_slice());
 
         let client = self.clients.know(self.reading(&who, syntax));

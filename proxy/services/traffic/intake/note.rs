@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use gate::RefusedIds;
 use policy::{
-    AddressSyntax, ByteSize, Direction, HiddenNames, Identity, JudgedMessage, Limit, Limits,
-    Policy, SetBy, VerdictKind,
+    AddressSyntax, Alias, ByteSize, ClientNames, Direction, HiddenNames, Identity, JudgedMessage,
+    Limit, Limits, Policy, SetBy, VerdictKind,
 };
 
-use crate::services::names::{ConnectionFields, LONGEST, is_altered};
+use crate::services::names::{ConnectionFields, LONGEST, bounded, is_altered};
 use crate::services::traffic::NotedMessage;
 
 /// A message with the gate's verdict on it.
@@ -24,6 +24,7 @@ pub(crate) struct SampledMessage {
     pub(crate) syntax: AddressSyntax,
     pub(crate) is_verified: bool,
     pub(crate) has_own_id: bool,
+    pub(crate) aliases: Box<[Alias]>,
     /// Only a message over its limit has these.
     pub(crate) ids: RefusedIds,
 }
@@ -41,9 +42,15 @@ impl SampledMessage {
             syntax: message.limits.syntax(),
             is_verified: !message.limits.has_unverified_user(),
             has_own_id: message.limits.has_client_id(),
+            aliases: message.limits.aliases().map(bounded_alias).collect(),
             ids: RefusedIds::default(),
         }
     }
+}
+
+fn bounded_alias(alias: &Alias) -> Alias {
+    let [vhost, user] = [&alias.vhost, &alias.user].map(|it| Some(bounded(it.as_ref()?).into()));
+    Alias { vhost, user }
 }
 
 /// More than a note keeps of an address, so that it can mark the cut.
@@ -72,6 +79,8 @@ pub(crate) struct Note {
     pub(crate) is_verified: bool,
     /// Whether the client has chosen its id itself. Rules do not match one that the broker has assigned.
     pub(crate) has_own_id: bool,
+    /// The other names by which the gate has judged. None in an older snapshot, and if they would reveal a masked user.
+    pub(crate) aliases: Option<Box<[Alias]>>,
     /// The reloads of the limits before the verdict.
     pub(crate) reloads: u32,
     /// The limit that the broker has named to its client.
@@ -85,6 +94,7 @@ pub(crate) struct Note {
 impl Note {
     pub(crate) fn new(sample: SampledMessage, fields: &ConnectionFields<'_>, reloads: u32) -> Self {
         let (direction, size) = (sample.direction, sample.size);
+        let is_masked = || fields.identity.user.is_some_and(policy::is_masked);
         Self {
             message: NotedMessage::new(fields, direction, &sample.address, size, sample.limit),
             verdict: sample.verdict,
@@ -92,6 +102,7 @@ impl Note {
             has_rule: matches!(sample.set_by, SetBy::Rule(_)),
             is_verified: sample.is_verified,
             has_own_id: sample.has_own_id,
+            aliases: Some(sample.aliases).filter(|it| it.is_empty() || !is_masked()),
             reloads,
             broker_limit: None,
             route: None,
@@ -161,6 +172,22 @@ impl Note {
         }
     }
 
+    /// These names of its client, with its aliases. Unknown ones are replaced by those that its user name suggests.
+    pub(crate) fn names_with<'a>(&'a self, own: Identity<'a>) -> ClientNames<'a> {
+        let syntax = self.syntax;
+        let Some(aliases) = &self.aliases else {
+            let user = self.client.user.as_deref();
+            let claimed = (!self.is_verified).then_some(Identity { user, ..own });
+            return ClientNames::new(own, policy::split_user(&own, syntax).or(claimed), syntax);
+        };
+        let others = Vec::from_iter(aliases.iter().map(|it| it.within(&own)));
+        ClientNames {
+            own,
+            others,
+            syntax,
+        }
+    }
+
     /// The names that rules have seen otherwise than they are noted.
     pub(crate) fn hidden_names(&self) -> HiddenNames {
         let who = self.identity();
@@ -171,7 +198,7 @@ impl Note {
             user: who.user.is_some_and(is_hidden),
             client: who.client.is_some_and(is_hidden),
             peer: false,
-            aliases: !self.is_verified || policy::split_user(&who, self.syntax).is_some(),
+            aliases: self.aliases.as_ref().is_none_or(|it| !it.is_empty()),
         }
     }
 
@@ -208,14 +235,7 @@ impl Note {
         let [user, client] = policy.stand_ins(&who, &self.rule);
         who.user = user.as_deref().or(who.user);
         who.client = client.as_deref().or(who.client);
-
-        let limits = policy.identify(&who, self.syntax);
-        match policy::split_user(&who, self.syntax) {
-            Some(split) => who = split,
-            None if self.is_verified => return limits,
-            None => who.user = self.client.user.as_deref(),
-        }
-        limits.or_known_as(&who)
+        policy.limits(&self.names_with(who))
     }
 }
 
