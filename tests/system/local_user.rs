@@ -4,7 +4,7 @@ use std::fs;
 use std::net::{SocketAddr, TcpStream};
 
 use aws_lc_rs::rand::SystemRandom;
-use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair};
+use aws_lc_rs::signature::{ECDSA_P384_SHA384_FIXED_SIGNING, EcdsaKeyPair};
 use data_encoding::BASE64URL_NOPAD;
 use peers::encode::amqp10::sasl_init;
 use serde_json::json;
@@ -142,14 +142,14 @@ fn a_default_rabbitmq_accepts_its_guest_only_from_loopback() {
 /// A token that is signed with the key of a certificate.
 fn token(subject: &str, key_file: &str) -> &'static str {
     let parts = [
-        json!({"alg": "ES256", "kid": "k"}),
+        json!({"alg": "ES384", "kid": "k"}),
         json!({"sub": subject, "aud": "rabbitmq", "scope": "rabbitmq.read:*/*", "exp": YEAR_2100}),
     ];
     let signed = parts
         .map(|it| BASE64URL_NOPAD.encode(it.to_string().as_bytes()))
         .join(".");
     let key = EcdsaKeyPair::from_pkcs8(
-        &ECDSA_P256_SHA256_FIXED_SIGNING,
+        &ECDSA_P384_SHA384_FIXED_SIGNING,
         key(key_file).serialized_der(),
     )
     .unwrap();
