@@ -3,7 +3,6 @@
 //! Anybody may have edited the file. So each text is bounded again, and each count is kept so small that no sum of counts
 //! can overflow. What the file of an earlier version lacks is filled in here, so that no other module has to know.
 
-use std::collections::{BTreeSet, HashMap};
 use std::convert::identity;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -15,7 +14,6 @@ use tokio::time::Instant;
 
 use super::format::{self, Spans, Ways};
 use crate::services::names::{ClientKey, bounded};
-use crate::services::telemetry::Restraint;
 use crate::services::traffic::{
     ClientRow, ClientSums, DatedSize, EarlierStarts, Figures, Latest, Load, MAX_IDS, MAX_LINKED,
     MAX_OF_KIND, MAX_SHARERS, NamedRefusal, Note, NotedMessage, Peaks, ProblemReport, RuleSizes,
@@ -59,15 +57,7 @@ impl Loader<'_> {
             Arc::make_mut(&mut copy.largest).is_job_copy = true;
         }
 
-        let mut problems = Vec::from_iter(snapshot.problems.iter().map(|it| self.problem(it)));
-        let version = Vec::from_iter(source.sizegate.split('.').map_while(|it| it.parse().ok()));
-        if version[..] <= [0_u32, 1, 10][..] {
-            add_vhosts(&mut problems, &clients);
-        }
-        if version[..] <= [0, 1, 11][..] {
-            add_rules(&mut problems, &snapshot.rules);
-            name_held_logins(&mut problems);
-        }
+        let problems = Vec::from_iter(snapshot.problems.iter().map(|it| self.problem(it)));
 
         Observed {
             has_only_peaks: snapshot.deliveries.is_none(),
@@ -375,63 +365,6 @@ fn verdict(verdict: format::Verdict) -> VerdictKind {
         format::Verdict::Allowed => VerdictKind::Allowed,
         format::Verdict::Denied => VerdictKind::Denied,
         format::Verdict::WouldDeny => VerdictKind::WouldDeny,
-    }
-}
-
-/// Up to 0.1.10, no problem has a vhost. If all listed clients with the problem's name share one vhost, the problem gets that vhost.
-fn add_vhosts(problems: &mut [ProblemReport], clients: &[ClientRow]) {
-    let mut vhosts = HashMap::<_, BTreeSet<_>>::new();
-    for names in clients.iter().map(|row| &row.sums.client) {
-        if let Some(name) = names.user.as_ref().or(names.client.as_ref()) {
-            vhosts.entry(name).or_default().insert(&names.vhost);
-        }
-    }
-
-    for problem in problems.iter_mut().filter(|it| it.vhost.is_none()) {
-        let known = problem.client.as_ref().and_then(|name| vhosts.get(name));
-        let only = known.filter(|all| all.len() == 1).and_then(BTreeSet::first);
-        problem.vhost = only.and_then(|&vhost| vhost.clone());
-    }
-}
-
-/// Up to 0.1.11, the rule and the hint of a problem are only in its text, which shortens a long rule.
-fn add_rules(problems: &mut [ProblemReport], rules: &[format::Rule]) {
-    let shown = rules.iter().map(|rule| (bounded(&rule.text), &*rule.text));
-    let whole_rules = HashMap::<_, _>::from_iter(shown);
-    let is_restraint = |kind: &str| Restraint::problem_kinds().any(|known| known == kind);
-
-    for problem in problems {
-        if problem.rule.is_some() || !is_restraint(&problem.kind) {
-            continue;
-        }
-        let text = problem.text.clone();
-        // A name in a rule may contain a semicolon too, but both hints of these versions are about a backlog.
-        let parts = text.rsplit_once("; ");
-        let (rule, hint) = parts.filter(|(_, hint)| hint.contains(" backlog")).unzip();
-        let rule = rule.unwrap_or(&text);
-
-        // Only 0.1.11 has added the hint of a debt to the text.
-        if hint.is_some_and(|hint| hint.contains(" is in debt")) {
-            rule.clone_into(&mut problem.text);
-        }
-        let whole = whole_rules.get(rule).copied().unwrap_or(rule);
-        problem.rule = Some(RuleLabel::of_stored(whole));
-        problem.hint = hint.map(str::to_owned);
-    }
-}
-
-/// Up to 0.1.11, a held login has only its IP address. It gets the name of the client there that its rule has delayed.
-fn name_held_logins(problems: &mut [ProblemReport]) {
-    let key = |problem: &ProblemReport| problem.rule.clone().zip(problem.peer);
-    let accepted = problems
-        .iter()
-        .filter_map(|it| key(it).zip(it.client.clone()));
-    let names = HashMap::<_, _>::from_iter(accepted);
-
-    for problem in problems {
-        if problem.client.is_none() && problem.claimed_name.is_none() {
-            problem.claimed_name = key(problem).and_then(|key| names.get(&key).cloned());
-        }
     }
 }
 

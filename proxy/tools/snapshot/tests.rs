@@ -6,7 +6,6 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::services::Services;
-use crate::services::names::bounded;
 use crate::services::traffic::tests::{fields_of, judged};
 use crate::settings::config::limits_file::settings_of;
 use crate::sockets::upstream::BrokerProbes;
@@ -325,51 +324,6 @@ fn a_dry_run_shows_until_its_own_node_has_a_newer_snapshot() {
         let is_listed = report.problems.iter().any(|it| it.kind == "dry run");
         assert_eq!([report.dry_run, is_listed], [is_shown; 2]);
     }
-}
-
-#[test]
-fn the_problems_of_an_older_snapshot_get_their_rules_hints_vhosts_and_names() {
-    const DEBT: &str = "this client is in debt, because its backlog has passed";
-    const BURST: &str = "9msg/9s would hold the backlog";
-    let long = format!("--rate user:{}*=3msg/s", "x".repeat(300));
-    let mut site = TestSite::new(&format!("--rate 1msg/s\n{long}"));
-    site.pass(["shop", "a", "c"], policy::Direction::ToBroker, "t", &[1]);
-
-    let problems = [
-        ("client delayed", Some("a"), "--rate 1msg/s".to_owned()),
-        ("client held", None, format!("--rate 1msg/s; {DEBT}")),
-        ("read-ahead would be full", Some("b"), format!("--rate 2msg/s; {BURST}")),
-        ("client delayed", Some("b"), bounded(&long).into_owned()),
-        ("TLS failed", None, "no rule; no hint".to_owned()),
-        ("client denied", None, "--deny user:a; b".to_owned()),
-    ]
-    .map(|(kind, client, text)| {
-        json!({"kind": kind, "client": client, "peer": "10.0.0.1", "text": text, "count": 1, "age": 0})
-    });
-    let snapshot = edited(&site.node.0.snapshot(), "/problems", json!(problems));
-    let report = report_on(&[edited(&snapshot, "/source/sizegate", json!("0.1.10"))]);
-
-    let problems = report.problems.iter();
-    assert_eq!(
-        json!(Vec::from_iter(problems.map(|it| (
-            &it.rule,
-            &it.hint,
-            &it.vhost,
-            &it.claimed_name
-        )))),
-        json!([
-            ["--rate 1msg/s", null, "shop", null],
-            ["--rate 1msg/s", DEBT, null, "a"],
-            ["--rate 2msg/s", BURST, null, null],
-            [long, null, null, null],
-            [null, null, null, null],
-            ["--deny user:a; b", null, null, null],
-        ])
-    );
-    assert_eq!(report.by_client[0].problems, [0]);
-    assert_eq!(report.problems[3].outdated, None);
-    let entry = report.attention.iter().find(|it| it.problems == [0, 1]);
-    assert_eq!(entry.unwrap().name, "a");
 }
 
 #[test]
