@@ -67,7 +67,7 @@ impl<'a> IncomingTransfer<'a> {
             Parsed::NeedMore(len) if len <= readable => {
                 Err(Halt::NeedMore(self.transfer.payload_at + len))
             }
-            // The envelope goes on in the next frame.
+            // The envelope continues in the next frame.
             Parsed::NeedMore(len) => Ok(len.min(MAX_ENVELOPE.into()) as u16),
         }
     }
