@@ -80,7 +80,10 @@ class Site:
         request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-384 -nodes -days 2"
         names = f"subjectAltName=DNS:localhost,IP:127.0.0.1,IP:{BROKER_HOST},IP:{DISTANT_BROKER_HOST}"
         names += f",IP:{BROADBAND_BROKER_HOST}"
-        self.run(f"{request} -subj /CN=ca -keyout ca.key -out ca.crt -addext keyUsage=keyCertSign")
+        self.run(
+            f"{request} -subj /CN=ca -keyout ca.key -out ca.crt"
+            " -addext keyUsage=keyCertSign -addext basicConstraints=critical,CA:TRUE"
+        )
         self.run(
             f"{request} -subj /CN=localhost -keyout server.key -out server.crt -CA ca.crt -CAkey ca.key"
             f" -addext {names} -addext basicConstraints=CA:FALSE"
