@@ -21,7 +21,7 @@ from pathlib import Path
 
 from accepted import ACCEPTED, BUILD, DIRECT, MANUAL
 from ends import PLAYED_ALONE
-from libraries import LIBRARIES
+from libraries import LIBRARIES, MQTT
 from play import DELAY, NO_REASON, UNTOLD, Case, Faults, Play
 from scenarios import (
     FIRST_NAME_DELAYS,
@@ -31,6 +31,7 @@ from scenarios import (
     broker_pauses,
     device_awaits_each_acknowledgement,
     job_during_a_shutdown,
+    subscriber_pauses,
 )
 from sites import LIMIT, RABBITMQ_FOR_MQTT, ROOT, Entrance, Site
 from surroundings import RACES, WITH_DEADLINES
@@ -111,6 +112,9 @@ def company(case: Case) -> int:
         # Other plays would count for its memory and its delays, and a storm overflows the broker's queue of new connections.
         return 1
     if case.scenario in (*PLAYED_ALONE, *RACES, device_awaits_each_acknowledgement):
+        return 1
+    if case.scenario is subscriber_pauses and case.is_remote and case.library.protocol == MQTT:
+        # If other plays keep sizegate from running during the whole burst, mosquitto drops the last readings.
         return 1
     if case.scenario in WITH_DEADLINES:
         # All of them at once, with room for the column of a release.
