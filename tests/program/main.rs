@@ -46,6 +46,8 @@ mod memory;
 mod named_limits;
 #[cfg(target_os = "linux")]
 mod plan;
+#[cfg(target_os = "linux")]
+mod plan_agrees;
 mod presettled;
 mod proxy_protocol;
 mod quotas;

@@ -1,0 +1,141 @@
+//! `plan` never passes a rule under which the gate then refuses, denies or delays what it has seen.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
+
+use data_encoding::BASE64URL_NOPAD;
+
+use crate::snapshot::{run, save_snapshot};
+use crate::support::amqp091::{self, Message};
+use crate::support::mqtt::{Connect, Version, sized_publish};
+use crate::support::{Conversation, From, greeting, message};
+
+#[test]
+fn a_rule_that_plan_passes_restrains_no_client_of_mqtt() {
+    let parts = [r#"{"alg":"HS256"}"#, r#"{"sub":"bob"}"#, "signature"];
+    let token = parts.map(|it| BASE64URL_NOPAD.encode(it.as_bytes()));
+    let token = token.join(".");
+    for (user, password) in [
+        (None, None),
+        (Some("alice"), Some("secret")),
+        (Some("prod:bob"), Some("secret")),
+        (None, Some(&*token)),
+        (Some("alice"), Some(&token)),
+        (Some("prod:alice"), Some(&token)),
+        (Some("prod:bobA1b2C3d4E5f6G7h8I9j0K1l2"), None),
+    ] {
+        let connect = Connect {
+            user,
+            password,
+            ..Connect::new(Version::V5, "c")
+        };
+        let mut login = greeting("mqtt");
+        login[0].1 = connect.encode();
+        check(&login, &sized_publish(Version::V5, 0, "t", SIZE));
+    }
+}
+
+#[test]
+fn a_rule_that_plan_passes_restrains_no_client_of_amqp() {
+    for protocol in ["amqp091", "amqp10"] {
+        check(&greeting(protocol), &message(protocol, 0, SIZE));
+    }
+
+    // A small message is only sampled, and a long list of keys is cut.
+    for (size, fillers) in [(SIZE, 0), (2_000, 0), (SIZE, 40)] {
+        let keys = (0..fillers).map(|it| format!("k{it}"));
+        let keys = keys.chain(["audit".to_owned()]);
+        let keys = keys.flat_map(|key| [b"S".to_vec(), amqp091::long(key.as_bytes())].concat());
+        let copies = [b"\x02CCA".to_vec(), amqp091::long(&Vec::from_iter(keys))].concat();
+        let properties = [b"\x20\0".to_vec(), amqp091::long(&copies)].concat();
+
+        let message = Message::on(1, size);
+        let head = [message.publish(), message.header_with(&properties)].concat();
+        let frames = [head, message.body_in(4_000)].concat();
+        check(&greeting("amqp091"), &frames);
+    }
+}
+
+/// Tries each selector, and some pairs, against one login with one message.
+fn check(login: &[(From, Vec<u8>)], message: &[u8]) {
+    let folder = tempfile::tempdir().unwrap();
+    let (folder, file) = (folder.path(), folder.path().join("limits"));
+    fs::write(&file, GROUP).unwrap();
+    let flag = format!("--limits-file={}", file.display());
+    let node = Conversation::start(&["--max-message-size=1Mi", &flag]);
+    let send = |line: &str| {
+        let (mut client, broker) = node.play(login);
+        client.send(message);
+        broker.unwrap().expect(message, line);
+    };
+    send("no rule");
+    (node.sidecar).metric_becomes("sizegate_messages_total", &[], 1.0);
+    save_snapshot(&node, &folder.join("node"));
+
+    let mut passed = 0;
+    for line in lines((&login[0].1, message.len())) {
+        fs::write(folder.join("new"), format!("{GROUP}\n{line}")).unwrap();
+        let output = run(folder, &["plan", "new", "--from", "node"]);
+        if output.status.code() == Some(2) {
+            continue;
+        }
+        assert!(output.status.success(), "{line}: {output:?}");
+
+        passed += 1;
+        fs::rename(folder.join("new"), &file).unwrap();
+        node.sidecar.signal("HUP");
+        node.sidecar.nth_line("limits reloaded", passed);
+        // The first message may use up a rate.
+        send(&line);
+        send(&line);
+    }
+    assert!(passed > 0, "plan doubts each rule");
+}
+
+/// A size limit for each selector, the same for seeded pairs, and each other kind of rule for a seeded selector.
+fn lines(seed: impl Hash + Copy) -> BTreeSet<String> {
+    let pick = |salt: usize| {
+        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one((seed, salt));
+        SELECTORS[hash as usize % SELECTORS.len()]
+    };
+    let kind = |selector: &'static str| selector.split(':').next();
+
+    let pairs = (0..4).map(|number| [pick(number), pick(number + 10)]);
+    let pairs = pairs.filter(|[first, second]| kind(first) != kind(second));
+    let selectors = SELECTORS.map(String::from).into_iter();
+    let selectors = selectors.chain(pairs.map(|pair| pair.join(",")));
+    let mut lines = BTreeSet::from_iter(selectors.map(|it| format!("--limit {it}=1Ki")));
+
+    let mut for_clients = (20..).map(pick).filter(|it| kind(it) != Some("address"));
+    for rule in ["--deny {}", "--rate {}=1Ki/1h", "--connections {}=1"] {
+        lines.insert(rule.replace("{}", for_clients.next().unwrap()));
+    }
+    lines.insert("--rate 1Ki/1h".to_owned());
+    lines
+}
+
+#[test]
+fn each_kind_of_selector_is_tried() {
+    for kind in policy::Selector::KINDS {
+        assert!(SELECTORS.iter().any(|it| it.starts_with(kind)), "{kind}");
+    }
+}
+
+const SIZE: usize = 100_000;
+const GROUP: &str = "--group */staff=bob*";
+const SELECTORS: [&str; 13] = [
+    "peer:127.0.0.1",
+    "peer:192.0.2.1",
+    "address:t",
+    "address:/t",
+    "address:/audit",
+    "client:c",
+    "client:billing",
+    "user:alice",
+    "user:bob",
+    "user:bob*",
+    "group:*/staff",
+    "vhost:prod",
+    "vhost:/",
+];
