@@ -106,14 +106,17 @@ impl<'a> Recorder<'a> {
         find: impl FnOnce() -> (&'m [u8], &'m Limit),
     ) {
         let (address, limit) = find();
+        self.show(&allowed(limits, direction, size, address, limit));
+    }
+
+    /// Shows an allowed publish again, at a further address to which the broker routes it.
+    #[cold]
+    pub(crate) fn also_allowed(&mut self, limits: &Limits, size: u64, address: &[u8]) {
+        let direction = Direction::ToBroker;
+        let limit = limits.limit(direction, address);
         self.show(&JudgedMessage {
-            direction,
-            size,
-            address,
-            set_by: limits.policy().set_by(direction, &limit.rule),
-            verdict: VerdictKind::Allowed,
-            limit,
-            limits,
+            is_repeated: true,
+            ..allowed(limits, direction, size, address, limit)
         });
     }
 
@@ -130,6 +133,7 @@ impl<'a> Recorder<'a> {
         self.meter.message(direction, verdict, size);
         if let Some(limits) = limits {
             self.show(&JudgedMessage {
+                is_repeated: false,
                 direction,
                 size: refusal.size,
                 address: refusal.address.as_deref().unwrap_or_default().as_bytes(),
@@ -173,6 +177,25 @@ impl<'a> Recorder<'a> {
     fn show(&mut self, message: &JudgedMessage<'_>) {
         let noted_from = self.observer.observe(message);
         self.meter.set_noted_from(message.direction, noted_from);
+    }
+}
+
+fn allowed<'m>(
+    limits: &'m Limits,
+    direction: Direction,
+    size: u64,
+    address: &'m [u8],
+    limit: &'m Limit,
+) -> JudgedMessage<'m> {
+    JudgedMessage {
+        direction,
+        size,
+        address,
+        set_by: limits.policy().set_by(direction, &limit.rule),
+        verdict: VerdictKind::Allowed,
+        limit,
+        limits,
+        is_repeated: false,
     }
 }
 

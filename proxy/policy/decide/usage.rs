@@ -64,6 +64,8 @@ pub struct JudgedMessage<'a> {
     pub limit: &'a Limit,
     /// All limits of its client.
     pub limits: &'a Limits,
+    /// Whether it has been shown before, and `address` is a further one to which the broker routes it.
+    pub is_repeated: bool,
 }
 
 impl JudgedMessage<'_> {

@@ -216,9 +216,6 @@ fn about_flags(change: &PlannedChange, observed: &[&Observed]) -> Vec<String> {
         notes.push("The file ends a dry run, in which every message passes.");
     }
 
-    if !then.rate.is_empty() || !then.connections.is_empty() {
-        notes.push("Not judged: rates and connection limits (--rate, --connections).");
-    }
     if now.max_control_size != then.max_control_size || has_problem(ProblemKind::ControlOversize) {
         notes.push("Not judged: packets that are not messages, for which any limit enforces --max-control-size.");
     }

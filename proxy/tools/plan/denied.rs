@@ -142,20 +142,8 @@ pub(super) fn new_rules(change: &PlannedChange) -> BTreeSet<&str> {
 
 /// The new rules, and the rules for a group with a new member.
 fn widened_rules(change: &PlannedChange) -> BTreeSet<&str> {
-    let [now, then] = [&change.now, &change.then].map(|limits| {
-        let groups = limits.spec.groups.iter();
-        let members = groups.flat_map(|it| it.users.iter().map(move |user| (&it.name, user)));
-        HashSet::<_>::from_iter(members)
-    });
-    let widened = HashSet::<_>::from_iter(then.difference(&now).map(|&(group, _)| group));
-    let is_widened = |it: &Selector| matches!(it, Selector::Group(name) if widened.contains(name));
-
     let all = change.then.spec.denied.iter().map(|denial| &denial.rule);
-    let of_groups = all.filter(|rule| rule.selectors().iter().any(is_widened));
-    of_groups
-        .map(|rule| &**rule)
-        .chain(new_rules(change))
-        .collect()
+    &change.widened_rules(all) | &new_rules(change)
 }
 
 /// Why further clients may be denied.

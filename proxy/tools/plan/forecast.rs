@@ -11,12 +11,12 @@ use policy::{Direction, Limit, Rule, RuleLabel, RuleName, Selector};
 use serde::Serialize;
 use tokio::time::Instant;
 
-use super::caveats;
 use super::change::{NewFile, PlannedChange};
 use super::denied::{self, DeniedClient};
 use super::edits::{FlagEdit, edits};
 use super::hidden::{Doubts, HiddenMessages, MASKED, Reach, compare};
 use super::outranked::{self, Outranking};
+use super::{caveats, quotas};
 use crate::services::traffic::sizes::replay::sightings;
 use crate::services::traffic::{Note, Sighting, SizeClass, smallest_similar};
 use crate::settings::cli::EarlyExit;
@@ -311,6 +311,7 @@ impl<'a> Forecast<'a> {
             self.notes.extend(self.short_watch.clone());
         }
 
+        self.doubts.extend(quotas::doubts(change));
         self.doubts
             .extend(caveats::about_counting(change).map(String::from));
         for class in observed

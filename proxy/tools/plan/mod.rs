@@ -20,6 +20,7 @@ mod forecast;
 mod hidden;
 mod output;
 mod outranked;
+mod quotas;
 #[cfg(test)]
 pub(super) mod tests;
 

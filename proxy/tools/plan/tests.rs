@@ -172,7 +172,7 @@ fn each_gap_in_the_observations_has_its_note() {
         ("--max-message-size 1Mi", ""),
         ("", "The file is empty"),
         ("--dry-run", "as if they were enforced"),
-        ("--rate 5msg/s", "Not judged: rates"),
+        ("--rate 5msg/s", "--rate 5msg/s may delay or hold"),
         ("--mqtt-size payload", "the file changes --mqtt-size"),
         ("--max-control-size 1Ki", "Not judged: packets"),
         ("--max-receive-size 1Mi", "auto-ack"),
@@ -458,4 +458,29 @@ fn the_verdict_says_that_a_dry_run_stops_nobody() {
         last_line("--dry-run", "--dry-run\n--max-message-size 1Ki").contains("refuses no message")
     );
     assert!(last_line("--dry-run", "--dry-run\n--deny client:meter7").contains("would be denied"));
+}
+
+#[test]
+fn a_rate_or_a_connection_limit_causes_doubt_unless_it_permits_as_much_as_today() {
+    const TODAY: &str = "--rate 10msg/s\n--rate user:a*=5msg/s\n--rate user:*b=0msg/s\n\
+        --connections group:*/g=2\n--group */g=a\n--max-message-size 1Mi";
+    let node = Node::new(TODAY);
+    node.send("cam", "c", "image", 200_000);
+    for (old, new, is_doubtful) in [
+        ("", "", false),
+        ("10msg/s", "11msg/s", false),
+        ("10msg/s", "600msg/1m", false),
+        ("--connections group:*/g=2", "", false),
+        ("10msg/s", "9msg/s", true),
+        ("10msg/s", "599msg/1m", true),
+        ("10msg/s", "10msg/s\n--rate 1Mi/s", true),
+        ("=0msg/s", "=900msg/s", true),
+        ("--rate user:*b=0msg/s", "", true),
+        ("g=a", "g=a,b", true),
+        ("g=2", "g=1", true),
+    ] {
+        let file = TODAY.replacen(old, new, 1);
+        let has_doubt = with_forecast(&node, &file, |it| !it.doubts.is_empty());
+        assert_eq!(has_doubt, is_doubtful, "{file}");
+    }
 }

@@ -216,6 +216,7 @@ impl Loader<'_> {
             broker_limit: None,
             route: None,
             is_job_copy: false,
+            is_repeated: false,
             reloads: if note.current && self.has_newest_limits {
                 CURRENT
             } else {

@@ -111,6 +111,7 @@ impl Site {
             traffic.observe(
                 connection,
                 &JudgedMessage {
+                    is_repeated: false,
                     direction,
                     size,
                     address,

@@ -71,9 +71,16 @@ impl Connection {
             self.streak.forwarded(&self.guard);
         }
         recorder.message(direction, VerdictKind::Allowed, size);
-        recorder.allowed(limits, direction, size, || {
-            method.address_and_limit(limits, &state.consumers, &mut self.address)
-        });
+        if recorder.wants(direction, size) {
+            let content = (size, common.properties);
+            method.show(
+                limits,
+                &state.consumers,
+                content,
+                &mut self.address,
+                recorder,
+            );
+        }
         true
     }
 
@@ -367,9 +374,11 @@ impl Connection {
         };
         let direction = from.direction();
         // The headers CC and BCC name further routing keys, which may have lower limits.
+        let is_shown = recorder.wants(direction, size);
+        let is_judged =
+            || limits.heeds_addresses(direction) && !limits.allow_anywhere(direction, size);
         let is_copied = matches!(method, ContentMethod::Publish(_))
-            && limits.heeds_addresses(direction)
-            && !limits.allow_anywhere(direction, size)
+            && (is_shown || is_judged())
             && incoming.header.frame_len() <= self.guard.max_control_size();
         let properties = if is_copied {
             incoming.properties()?
@@ -398,9 +407,16 @@ impl Connection {
                 self.report(incoming, &excess, remedy, recorder)?;
             }
             None => {
-                recorder.allowed(limits, direction, size, || {
-                    method.address_and_limit(limits, &state.consumers, &mut self.address)
-                });
+                if is_shown {
+                    let content = (size, properties);
+                    method.show(
+                        limits,
+                        &state.consumers,
+                        content,
+                        &mut self.address,
+                        recorder,
+                    );
+                }
                 self.sides.of_mut(from).stream.unfinished.begin();
             }
         }

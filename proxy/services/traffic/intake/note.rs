@@ -25,6 +25,7 @@ pub(crate) struct SampledMessage {
     pub(crate) is_verified: bool,
     pub(crate) has_own_id: bool,
     pub(crate) aliases: Box<[Alias]>,
+    pub(crate) is_repeated: bool,
     /// Only a message over its limit has these.
     pub(crate) ids: RefusedIds,
 }
@@ -43,6 +44,7 @@ impl SampledMessage {
             is_verified: !message.limits.has_unverified_user(),
             has_own_id: message.limits.has_client_id(),
             aliases: message.limits.aliases().map(bounded_alias).collect(),
+            is_repeated: message.is_repeated,
             ids: RefusedIds::default(),
         }
     }
@@ -89,6 +91,8 @@ pub(crate) struct Note {
     pub(crate) route: Option<ClientRoute>,
     /// See [`Note::copy_of_job`].
     pub(crate) is_job_copy: bool,
+    /// See [`JudgedMessage::is_repeated`].
+    pub(crate) is_repeated: bool,
 }
 
 impl Note {
@@ -107,12 +111,14 @@ impl Note {
             broker_limit: None,
             route: None,
             is_job_copy: false,
+            is_repeated: sample.is_repeated,
         }
     }
 
     /// A note without a message, which lets later rules be applied to a client and an address.
     pub(crate) fn of_sender(fields: &ConnectionFields<'_>, limits: &Limits, address: &str) -> Self {
         let sample = SampledMessage::new(&JudgedMessage {
+            is_repeated: false,
             direction: Direction::ToBroker,
             size: 0,
             address: address.as_bytes(),
