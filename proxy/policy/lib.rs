@@ -31,9 +31,9 @@ mod tests;
 use std::sync::Arc;
 
 pub use analysis::{
-    Choice, Comparison, Difference, Effect, Explanation, HiddenNames, KeeperRule, Lowering, Origin,
-    PartlyKnown, Question, RuleList, RuleReach, RulesInForce, ShadowedRule, Surplus, UnitedRule,
-    WhyNot, differences, explain_action, explain_quotas, lifted_quotas, mistake, shadowed_ids,
+    Choice, Comparison, Difference, Effect, Explanation, KeeperRule, Lowering, Origin, PartlyKnown,
+    Question, RuleList, RuleReach, RulesInForce, ShadowedRule, Surplus, UnitedRule, WhyNot,
+    differences, explain_action, explain_quotas, lifted_quotas, mistake, shadowed_ids,
     shadowed_rules, united,
 };
 pub use decide::client_rules::{Alias, ClientNames, ClientRule};
@@ -48,6 +48,7 @@ pub use pattern::masked::{MARK, is_masked, masked_name};
 pub use pattern::spelling::delivered_topics;
 pub use pattern::{AddressPattern, Glob, PatternError, VhostPattern};
 pub use rules::action::{Action, Mode, OnOversize};
+pub use rules::kind::{KindSet, SelectorKind};
 pub use rules::limit::{ByteSize, Limit, Verdict, VerdictKind};
 pub use rules::limit_spec::{
     LimitSpecError, clients_spec, group_spec, in_client_rule, limit_spec, network, selectors,

@@ -19,6 +19,7 @@ pub(crate) mod logins;
 pub(crate) mod memory;
 pub(crate) mod names;
 pub(crate) mod quotas;
+pub(crate) mod selector;
 pub(crate) mod telemetry;
 pub(crate) mod traffic;
 

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::net::{IpAddr, SocketAddr};
 
 use gate::{RefusedIds, find_signature};
-use policy::{Identity, MARK};
+use policy::{Identity, KindSet, MARK, SelectorKind};
 
 /// The fields that identify a connection.
 #[derive(Clone, Copy, Debug)]
@@ -41,6 +41,13 @@ pub(crate) struct ClientKey {
 }
 
 impl ClientKey {
+    /// The kinds of names that all connections of a client share. Of any other kind, it may have several.
+    pub(crate) const KINDS: KindSet = KindSet::of(&[
+        SelectorKind::Vhost,
+        SelectorKind::User,
+        SelectorKind::Client,
+    ]);
+
     /// The client of a connection.
     pub(crate) fn new(fields: &ConnectionFields<'_>) -> Self {
         let [vhost, user, _, client, _] = names(fields);

@@ -183,3 +183,21 @@ fn all_links_resolve_and_the_index_lists_each_page() {
     }
     assert!(unlisted.is_empty(), "the index lacks {unlisted:?}");
 }
+
+#[test]
+fn the_guide_and_the_help_list_each_kind_of_selector() {
+    let guide = include_str!("../../docs/guide/write-rules.md");
+    let rows = table(guide, "| rank | selector | chooses by |");
+    let help = support::program().arg("--help").output().unwrap();
+    let help = String::from_utf8(help.stdout).unwrap();
+    let (_, listed) = help.split_once("The selectors are").unwrap();
+    let (listed, _) = listed.split_once('.').unwrap();
+
+    assert_eq!(rows.len(), policy::Selector::KINDS.len());
+    for (row, word) in rows.iter().zip(policy::Selector::KINDS) {
+        let kind: policy::SelectorKind = word.parse().unwrap();
+        assert_eq!(row[0], kind.rank().to_string(), "{kind}");
+        assert!(row[1].starts_with(&format!("`{kind}:")), "{kind}");
+        assert!(listed.contains(&format!("{kind}:")), "{kind}");
+    }
+}

@@ -13,7 +13,7 @@ mod inspect;
 mod merge;
 mod overlap;
 
-pub use change::{Comparison, HiddenNames, Lowering, PartlyKnown, RuleReach};
+pub use change::{Comparison, Lowering, PartlyKnown, RuleReach};
 pub use inspect::explain::{Choice, Explanation, Question, WhyNot, explain_action, explain_quotas};
 pub use inspect::mistakes::mistake;
 pub use inspect::shadows::{ShadowedRule, shadowed_ids, shadowed_rules};

@@ -7,7 +7,9 @@ use crate::matcher::clients::Reading;
 use crate::matcher::rule_set::{RuleId, RuleSet};
 use crate::pattern::masked::stand_in;
 use crate::rules::rule::AnyRule;
-use crate::{AddressSyntax, Identity, OnOversize, Policy, RuleLabel, Selector};
+use crate::{
+    AddressSyntax, Identity, KindSet, OnOversize, Policy, RuleLabel, Selector, SelectorKind,
+};
 
 /// A value for the clients that match some selectors.
 #[derive(Clone, Debug)]
@@ -56,6 +58,9 @@ pub struct Alias {
 }
 
 impl Alias {
+    /// The kinds of its fields.
+    pub const KINDS: KindSet = KindSet::of(&[SelectorKind::Vhost, SelectorKind::User]);
+
     pub(crate) fn of(who: &Identity<'_>) -> Self {
         Self {
             vhost: who.vhost.map(Into::into),

@@ -76,12 +76,16 @@ impl ScopeIndex {
 
     /// See [`PatternMap::cost`].
     pub(super) fn cost(&self) -> usize {
-        let longest = self
-            .peers
-            .values()
-            .chain(self.groups.values())
-            .map(Vec::len)
-            .max();
-        longest.unwrap_or(0) + self.clients.cost() + self.users.cost() + self.vhosts.cost()
+        let Self {
+            peers,
+            groups,
+            clients,
+            users,
+            vhosts,
+            prefixes: _,
+            everyone: _,
+        } = self;
+        let longest = peers.values().chain(groups.values()).map(Vec::len).max();
+        longest.unwrap_or(0) + clients.cost() + users.cost() + vhosts.cost()
     }
 }

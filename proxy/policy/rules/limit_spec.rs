@@ -14,7 +14,7 @@ use super::rule::narrow;
 use super::size::SizeError;
 use crate::{
     AddressPattern, ByteSize, Glob, Group, GroupName, GroupNameError, PatternError, Rule,
-    RuleLabel, Selector, VhostPattern,
+    RuleLabel, Selector, SelectorKind, VhostPattern,
 };
 
 /// Parses the value of `--limit` or `--receive-limit`; `flag` is the name of the flag.
@@ -71,7 +71,7 @@ pub enum Fault {
     #[error("{0} bytes is too small; use 0 for no limit, or at least {least}", least = ByteSize::LEAST_LIMIT)]
     TooSmall(ByteSize),
     /// The rule does not begin with a selector.
-    #[error("`{0}` is not a selector; use peer:, address:, client:, user:, group: or vhost:")]
+    #[error("`{0}` is not a selector; use {kinds}", kinds = SelectorKind::listed(&[]))]
     NoSelector(String),
     /// The text after a comma is not a selector.
     #[error("{}", after_comma(part, &format!("match a name that contains a comma with a pattern, such as {pattern}")))]
@@ -160,7 +160,8 @@ pub fn in_client_rule(fault: &Fault) -> String {
             format!("`{part}` is not a selector; write peer:{}", part.trim())
         }
         Fault::NoSelector(part) => {
-            format!("`{part}` is not a selector; use peer:, client:, user:, group: or vhost:")
+            let kinds = SelectorKind::listed(&[SelectorKind::Address]);
+            format!("`{part}` is not a selector; use {kinds}")
         }
         Fault::Comma { part, .. } if part.contains('=') => after_comma(
             part,
@@ -209,17 +210,19 @@ fn selector(part: &str, before: Option<&str>) -> Result<Selector, Fault> {
     let Some((name, value)) = part.split_once(':') else {
         return Err(unknown(part, before));
     };
-    let pattern = match name.trim() {
-        "peer" => return network(value.trim()).map(Selector::Peer),
-        "group" => {
+    let kind = name.trim().parse().map_err(|_| unknown(part, before))?;
+    let pattern = match kind {
+        SelectorKind::Peer => return network(value.trim()).map(Selector::Peer),
+        SelectorKind::Group => {
             let name = trimmed(value, group_name).map_err(Fault::Group)?;
             return Ok(Selector::Group(name));
         }
-        "address" => trimmed(value, AddressPattern::new).map(Selector::Address),
-        "client" => trimmed(value, Glob::new).map(Selector::Client),
-        "user" => trimmed(value, Glob::new).map(Selector::User),
-        "vhost" => trimmed(value, |it| VhostPattern::new(with_slashes(it))).map(Selector::Vhost),
-        _ => return Err(unknown(part, before)),
+        SelectorKind::Address => trimmed(value, AddressPattern::new).map(Selector::Address),
+        SelectorKind::Client => trimmed(value, Glob::new).map(Selector::Client),
+        SelectorKind::User => trimmed(value, Glob::new).map(Selector::User),
+        SelectorKind::Vhost => {
+            trimmed(value, |it| VhostPattern::new(with_slashes(it))).map(Selector::Vhost)
+        }
     };
     pattern.map_err(|error| Fault::Pattern {
         part: part.to_owned(),

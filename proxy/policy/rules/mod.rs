@@ -4,6 +4,7 @@
 //! what a rule can depend on. Nothing here looks at a client or a message.
 
 pub(super) mod action;
+pub(super) mod kind;
 pub(crate) mod limit;
 pub(super) mod limit_spec;
 pub(crate) mod name;

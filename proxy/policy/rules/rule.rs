@@ -9,7 +9,7 @@ use std::sync::Arc;
 use ipnet::{IpNet, Ipv4Net};
 
 use crate::pattern::{AddressPattern, Glob, Pattern, PatternError, VhostPattern};
-use crate::{ByteSize, Limit, RuleLabel};
+use crate::{ByteSize, Limit, RuleLabel, SelectorKind};
 
 /// A limit for some of the messages. Its label has the selectors, all of which must match.
 #[derive(Clone, Debug, Eq)]
@@ -146,33 +146,29 @@ pub enum Selector {
 }
 
 impl Selector {
-    /// The [names](Self::name) of all kinds, from the highest rank to the lowest.
-    pub const KINDS: [&str; 6] = ["peer", "address", "client", "user", "group", "vhost"];
+    /// The words of all kinds, from the highest rank to the lowest.
+    pub const KINDS: &[&str] = <SelectorKind as strum::VariantNames>::VARIANTS;
 
-    /// The rank in the order of precedence; the highest rank comes first. No two kinds share a rank.
-    ///
-    /// The network address ranks highest, because the client cannot choose it freely.
-    pub fn rank(&self) -> u8 {
+    /// What it compares.
+    pub fn kind(&self) -> SelectorKind {
         match self {
-            Self::Peer(_) => 6,
-            Self::Address(_) => 5,
-            Self::Client(_) => 4,
-            Self::User(_) => 3,
-            Self::Group(_) => 2,
-            Self::Vhost(_) => 1,
+            Self::Peer(_) => SelectorKind::Peer,
+            Self::Address(_) => SelectorKind::Address,
+            Self::Client(_) => SelectorKind::Client,
+            Self::User(_) => SelectorKind::User,
+            Self::Group(_) => SelectorKind::Group,
+            Self::Vhost(_) => SelectorKind::Vhost,
         }
     }
 
-    /// The name on the command line.
+    /// See [`SelectorKind::rank`].
+    pub fn rank(&self) -> u8 {
+        self.kind().rank()
+    }
+
+    /// The word of its kind on the command line.
     pub fn name(&self) -> &'static str {
-        match self {
-            Self::Peer(_) => "peer",
-            Self::Address(_) => "address",
-            Self::Client(_) => "client",
-            Self::User(_) => "user",
-            Self::Group(_) => "group",
-            Self::Vhost(_) => "vhost",
-        }
+        self.kind().into()
     }
 }
 

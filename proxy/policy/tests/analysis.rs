@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use super::*;
-use crate::{Comparison, HiddenNames, PartlyKnown, RulesInForce, explain_quotas, selectors};
+use crate::{
+    Comparison, KindSet, PartlyKnown, RulesInForce, SelectorKind, explain_quotas, selectors,
+};
 
 /// The sizes of the new limits that may be lower for alice. The default stays at 1,000 bytes.
-fn lowered(now: &[&str], then: &[&str], hidden: HiddenNames) -> Vec<u64> {
+fn lowered(now: &[&str], then: &[&str], (hidden, has_aliases): (KindSet, bool)) -> Vec<u64> {
     let [now, then] = [now, then].map(|rules| {
         let spec = spec(1_000, rules, &[]);
         let default = Rule::new(spec.send.size, "--max-message-size");
@@ -18,7 +20,8 @@ fn lowered(now: &[&str], then: &[&str], hidden: HiddenNames) -> Vec<u64> {
     let messages = PartlyKnown {
         syntax: AddressSyntax::Topic,
         who: alice(),
-        hidden,
+        known: !hidden,
+        has_aliases,
         address: None,
         pattern: None,
     };
@@ -29,22 +32,15 @@ fn lowered(now: &[&str], then: &[&str], hidden: HiddenNames) -> Vec<u64> {
 
 #[test]
 fn a_rule_for_another_client_may_lower_the_limit_only_if_that_name_is_hidden() {
-    let none = HiddenNames::default();
+    let none = Default::default();
     for (rule, hidden, size) in [
         (
             "peer:192.0.2.0/24=100",
-            HiddenNames { peer: true, ..none },
+            (KindSet::of(&[SelectorKind::Peer]), false),
             100,
         ),
         // The default does not apply to an alias, so even a larger limit is new to it.
-        (
-            "user:bob=2000",
-            HiddenNames {
-                aliases: true,
-                ..none
-            },
-            2_000,
-        ),
+        ("user:bob=2000", (KindSet::default(), true), 2_000),
     ] {
         assert!(lowered(&[], &[rule], none).is_empty());
         assert_eq!(lowered(&[], &[rule], hidden), [size]);
@@ -59,10 +55,7 @@ fn a_new_pattern_lowers_a_limit_with_which_it_shares_only_a_rare_spelling() {
         limits.limit(Direction::ToBroker, b"cam/a.jpg").size.0
     };
     assert_eq!([size(&rules[..1]), size(&rules)], [8_000, 2_000]);
-    assert_eq!(
-        lowered(&rules[..1], &rules, HiddenNames::default()),
-        [2_000]
-    );
+    assert_eq!(lowered(&rules[..1], &rules, Default::default()), [2_000]);
 }
 
 #[test]
@@ -70,7 +63,7 @@ fn only_the_first_64_lower_limits_are_listed() {
     let rules = Vec::from_iter((100..170).map(|size| format!("address:t/{size}={size}")));
     let rules = Vec::from_iter(rules.iter().map(String::as_str));
     assert_eq!(
-        lowered(&[], &rules, HiddenNames::default()),
+        lowered(&[], &rules, Default::default()),
         Vec::from_iter(100..164)
     );
 }

@@ -170,7 +170,7 @@ async fn logins_that_a_debt_holds_still_show_that_all_clients_share_one_address(
 
     let problems = shared.services.traffic.problems().report();
     let mut kinds = problems.iter().map(|problem| &problem.kind);
-    assert!(kinds.any(|kind| kind == "clients share one address"));
+    assert!(kinds.any(|kind| kind.name() == "clients share one address"));
 }
 
 /// The events of this kind under all rules.

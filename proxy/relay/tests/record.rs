@@ -22,7 +22,7 @@ async fn a_client_that_reconnects_each_second_is_a_problem() {
     let [problem] = &traffic.problems().report()[..] else {
         panic!("{:?}", traffic.problems());
     };
-    assert!(problem.is(&ProblemKind::ReconnectLoop), "{problem:?}");
+    assert_eq!(problem.kind, ProblemKind::ReconnectLoop);
     assert_eq!(problem.client_id.as_deref(), Some("pump"));
 }
 

@@ -17,7 +17,7 @@ use tracing::warn;
 
 use crate::services::lock::lock;
 use crate::services::names::{ClientKey, ConnectionFields};
-use crate::services::traffic::{Note, ProblemReport};
+use crate::services::traffic::{Note, ProblemKind, ProblemReport};
 
 #[derive(Debug, Default)]
 pub(crate) struct Cuts {
@@ -220,7 +220,7 @@ impl RepeatedCut {
     }
 }
 
-const KIND: &str = "broker cut permitted message";
+const KIND: ProblemKind = ProblemKind::BrokerCutMessage;
 /// A broker that stops can accept and cut one more connection.
 const MIN_REPEATED: u64 = 3;
 const MAX_SENDERS: usize = 128;

@@ -17,7 +17,7 @@ use tracing::warn;
 use super::cuts::Cuts;
 use crate::services::lock::lock;
 use crate::services::names::{ConnectionFields, without_signatures};
-use crate::services::traffic::{Note, ProblemReport, SizeClass};
+use crate::services::traffic::{Note, ProblemKind, ProblemReport, SizeClass};
 
 /// What all brokers have shown.
 #[derive(Debug, Default)]
@@ -348,10 +348,10 @@ impl Conflict {
     }
 
     /// The message of its log line.
-    fn kind(&self) -> &'static str {
+    fn kind(&self) -> ProblemKind {
         match self.sign {
-            LimitSign::Advertised => "broker limit below rule",
-            LimitSign::Refused => "broker refused permitted message",
+            LimitSign::Advertised => ProblemKind::BrokerLimitBelowRule,
+            LimitSign::Refused => ProblemKind::BrokerRefusedMessage,
         }
     }
 

@@ -62,7 +62,7 @@ impl Restraint {
     }
 
     /// The kinds of the problems about a client under a rule. A cause comes before its consequences.
-    pub(crate) fn problem_kinds() -> impl Iterator<Item = &'static str> {
+    pub(crate) fn problem_kinds() -> impl Iterator<Item = ProblemKind> {
         let enforced = [
             Self::Denied,
             Self::Delayed,
@@ -88,18 +88,18 @@ impl Restraint {
             .map(|(event, _)| event)
     }
 
-    /// The label `event` and the log message; none if it is not counted.
-    fn words(&self, mode: Mode) -> Option<(&'static str, &'static str)> {
+    /// The label `event` and the kind of problem; none if it is not counted.
+    fn words(&self, mode: Mode) -> Option<(&'static str, ProblemKind)> {
         Some(match (self, mode) {
-            (Self::Delayed, Mode::Enforce) => ("delayed", "client delayed"),
-            (Self::Delayed, Mode::DryRun) => ("would-delay", "client would be delayed"),
-            (Self::Held, Mode::Enforce) => ("held", "client held"),
-            (Self::Held, Mode::DryRun) => ("would-hold", "client would be held"),
-            (Self::Overflow(_), Mode::Enforce) => ("full", "read-ahead full"),
-            (Self::Overflow(_), Mode::DryRun) => ("would-fill", "read-ahead would be full"),
-            (Self::HoldExpired, _) => ("closed", "held client closed"),
-            (Self::Ended(_), _) => ("ended-delayed", "connection ended while delayed"),
-            (Self::Denied, Mode::Enforce) => ("denied", ProblemKind::Denied.name()),
+            (Self::Delayed, Mode::Enforce) => ("delayed", ProblemKind::Delayed),
+            (Self::Delayed, Mode::DryRun) => ("would-delay", ProblemKind::WouldDelay),
+            (Self::Held, Mode::Enforce) => ("held", ProblemKind::Held),
+            (Self::Held, Mode::DryRun) => ("would-hold", ProblemKind::WouldHold),
+            (Self::Overflow(_), Mode::Enforce) => ("full", ProblemKind::ReadAheadFull),
+            (Self::Overflow(_), Mode::DryRun) => ("would-fill", ProblemKind::ReadAheadWouldFill),
+            (Self::HoldExpired, _) => ("closed", ProblemKind::HoldExpired),
+            (Self::Ended(_), _) => ("ended-delayed", ProblemKind::EndedWhileDelayed),
+            (Self::Denied, Mode::Enforce) => ("denied", ProblemKind::Denied),
             (Self::Denied, Mode::DryRun) | (Self::OneAddress, _) => return None,
         })
     }
@@ -126,7 +126,7 @@ impl QuotaEvent {
         traffic: &Traffic,
         fields: &ConnectionFields<'_>,
     ) {
-        let Some((event, message)) = self.restraint.words(self.mode) else {
+        let Some((event, kind)) = self.restraint.words(self.mode) else {
             return self.report_one_address(traffic, fields);
         };
 
@@ -149,7 +149,6 @@ impl QuotaEvent {
         };
         let hint = self.debt.map(|debt| debt_hint(debt.debtor));
 
-        let kind = ProblemKind::Quota(message);
         let mut problem = ProblemReport::of_rule(&kind, fields, &self.rule);
         problem.hint = hint.map(str::to_owned);
         if let Some(burst) = burst {
@@ -157,7 +156,7 @@ impl QuotaEvent {
         }
         let backlog = self.backlog.as_ref();
         let backlog = backlog.filter(|_| self.restraint == Restraint::Delayed);
-        traffic.problems().add_restraint(kind, &problem, backlog);
+        traffic.problems().add_restraint(&problem, backlog);
 
         let debt_seconds = self.debt.map(|debt| debt.left.as_secs_f64().ceil() as u64);
         connection_line!(
@@ -169,7 +168,7 @@ impl QuotaEvent {
             burst,
             debt_seconds,
             hint,
-            "{message}"
+            "{kind}"
         );
     }
 
@@ -198,7 +197,7 @@ impl QuotaEvent {
             ..ProblemReport::of_rule(&kind, &nameless, &self.rule)
         };
         let problems = traffic.problems();
-        problems.add_restraint(kind.clone(), &problem, None);
+        problems.add_restraint(&problem, None);
         connection_line!(warn, fields, rule, hint, "{kind}");
     }
 }

@@ -1,24 +1,26 @@
 //! Names a client in a hint that an operator may paste into a shell or a limits file.
 
+use policy::SelectorKind;
+
 use crate::services::names::{ConnectionFields, bounded};
+use crate::services::selector::selector;
 
 /// A selector for the client's user, or else its id, or else its address.
 ///
-/// The client chooses its names. A name is used only if it is plain, so it can add no wildcard, selector or command.
+/// A name is used only if it needs no quotes, so it can add no command.
 pub(crate) fn selector_for(fields: &ConnectionFields<'_>) -> String {
     let who = fields.identity;
-    // A rule matches the subject of a certificate by one of its attributes.
-    let user = who.user.map(|name| {
-        name.split(',')
-            .find(|it| it.starts_with("CN="))
-            .unwrap_or(name)
-    });
-    let mut names = [("user", user), ("client", who.client)].into_iter();
-    let named = names.find_map(|(kind, name)| Some((kind, name.filter(|it| is_plain(it))?)));
-    match named.filter(|_| fields.is_accepted) {
-        Some((kind, name)) => format!("{kind}:{name}"),
-        None => format!("peer:{}", fields.peer.ip().to_canonical()),
-    }
+    let names = [
+        (SelectorKind::User, who.user),
+        (SelectorKind::Client, who.client),
+    ];
+    let mut written = names
+        .into_iter()
+        .filter_map(|(kind, name)| selector(kind, &bounded(name?)).ok());
+    let named = written
+        .find(|it| is_plain(it))
+        .filter(|_| fields.is_accepted);
+    named.unwrap_or_else(|| format!("peer:{}", fields.peer.ip().to_canonical()))
 }
 
 /// A selector without the client's id, for a rule that raises a limit. Any other client could claim that id.
@@ -28,9 +30,10 @@ pub(crate) fn verified_selector_for(fields: &ConnectionFields<'_>) -> String {
     selector_for(&fields)
 }
 
-fn is_plain(name: &str) -> bool {
+fn is_plain(selector: &str) -> bool {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./@=".contains(c);
-    (1..=MAX_NAME).contains(&name.len()) && name.chars().all(is_plain) && bounded(name) == name
+    let (_, name) = selector.split_once(':').unwrap_or_default();
+    name.len() <= MAX_NAME && name.chars().all(is_plain)
 }
 
 /// With a longer name, `sizegate top` would cut the hint.

@@ -1,6 +1,9 @@
 //! Reads the rules that choose the action for certain clients, and those that only select clients.
 
-use policy::{ByteSize, ClientRule, Group, OnOversize, RuleLabel, Selector, clients_spec, network};
+use policy::{
+    ByteSize, ClientRule, Group, OnOversize, RuleLabel, Selector, SelectorKind, clients_spec,
+    network,
+};
 
 use super::problem::parse_each;
 use super::quotas::for_clients;
@@ -59,15 +62,16 @@ pub(super) fn read_clients(
 
 /// What is expected instead of a selector that these flags cannot have.
 fn expected(flag: &str, selector: &Selector, groups: &[Group]) -> Option<String> {
-    const FOR_CLIENTS: &str = "selectors for clients: peer:, client:, user:, group: or vhost:";
+    let kinds = SelectorKind::listed(&[SelectorKind::Address]);
+    let for_clients = format!("selectors for clients: {kinds}");
     let text = selector.to_string();
     let name = text.trim_start_matches("address:");
     Some(match selector {
         Selector::Address(_) if network(name).is_ok() => format!("peer:{name} for an IP address"),
         Selector::Address(_) if flag == DENY => {
-            format!("{FOR_CLIENTS}; to block a topic or a queue, write --limit address:TOPIC=16")
+            format!("{for_clients}; to block a topic or a queue, write --limit address:TOPIC=16")
         }
-        Selector::Address(_) => FOR_CLIENTS.to_owned(),
+        Selector::Address(_) => for_clients,
         Selector::Group(name) if groups.iter().all(|it| it.name != *name) => {
             "a group that --group declares".to_owned()
         }

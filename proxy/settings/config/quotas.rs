@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use policy::{ByteSize, Group, Quota, QuotaKind, RuleLabel, Selector};
+use policy::{ByteSize, Group, Quota, QuotaKind, RuleLabel, Selector, SelectorKind};
 
 use super::problem::parse_each;
 use super::{Problem, Warning};
@@ -191,9 +191,10 @@ fn count(text: &str) -> Result<u64, String> {
 pub(super) fn for_clients(text: &str, groups: &[Group]) -> Result<Vec<Selector>, String> {
     let selectors = policy::selectors(text).map_err(|fault| policy::in_client_rule(&fault))?;
     let checked = selectors.iter().map(|selector| match selector {
-        Selector::Address(_) => Err(
-            "address: is not possible here; use peer:, client:, user:, group: or vhost:".to_owned(),
-        ),
+        Selector::Address(_) => Err(format!(
+            "address: is not possible here; use {}",
+            SelectorKind::listed(&[SelectorKind::Address])
+        )),
         Selector::Group(name) if groups.iter().all(|it| it.name != *name) => Err(format!(
             "there is no group `{name}`; declare it with --group"
         )),

@@ -37,7 +37,10 @@ fn corrected_part(part: &str, any_key: &str) -> Option<String> {
     let (name, amount) = rest.split_at(rest.rfind('=').unwrap_or(rest.len()));
     let name = Some(name.trim()).filter(|name| !name.is_empty())?;
 
-    let words = Selector::KINDS.into_iter().chain(OTHER_WORDS.split(' '));
+    let words = Selector::KINDS
+        .iter()
+        .copied()
+        .chain(OTHER_WORDS.split(' '));
     let selector = match meant(word.trim(), &Vec::from_iter(words))? {
         "topic" | "queue" if name.starts_with("//") => format!("address:{word}:{name}"),
         "queue" => format!("address:/{}", name.trim_start_matches('/')),

@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use gate::protocols::{ProtocolChoice, syntaxes_of};
 use policy::{
     AddressSyntax, AnyRule, Choice, ClientNames, Direction, Explanation, Identity, Limit, Mode,
-    OnOversize, Question, Selector, VhostSource, WhyNot, explain_action, explain_quotas,
+    OnOversize, Question, SelectorKind, VhostSource, WhyNot, explain_action, explain_quotas,
 };
 
 use super::live::ask_for_snapshot;
@@ -64,9 +64,9 @@ pub(crate) fn explain(words: &[OsString]) -> Result<String, EarlyExit> {
         let meant = corrected(&text, "KEY");
         faults.push(
             match meant.map(|text| MessageNames::parse(&text).map(|_| text)) {
-                Some(Err(other)) => format!("explain: {other}; {EXAMPLE}"),
+                Some(Err(other)) => format!("explain: {other}; {}", example()),
                 Some(Ok(meant)) => format!("explain: {fault}; write {}", cli::quoted(&meant)),
-                None => format!("explain: {fault}; {EXAMPLE}"),
+                None => format!("explain: {fault}; {}", example()),
             },
         );
     });
@@ -129,26 +129,24 @@ fn explain_running(
 }
 
 /// The names of a message and its client, by selector.
-struct MessageNames(BTreeMap<&'static str, String>);
+struct MessageNames(BTreeMap<SelectorKind, String>);
 
 impl MessageNames {
     fn parse(text: &str) -> Result<Self, String> {
         let mut names = BTreeMap::<_, String>::new();
-        let mut last = "";
+        let mut last = None;
         for part in text.split(',') {
             let (kind, name) = part.split_once(':').unwrap_or_default();
             // A client's groups follow from its user.
-            let mut kinds = Selector::KINDS
-                .into_iter()
-                .filter(|&known| known != "group");
-            if let Some(kind) = kinds.find(|&known| known == kind.trim()) {
+            let kind = kind.trim().parse().ok();
+            if let Some(kind) = kind.filter(|&kind| kind != SelectorKind::Group) {
                 if names.insert(kind, name.trim().to_owned()).is_some() {
                     return Err(format!("`{kind}:` appears twice"));
                 }
-                last = kind;
+                last = Some(kind);
             } else if let Some(subject) = names
-                .get_mut(last)
-                .filter(|_| last == "user" && part.contains('='))
+                .get_mut(&SelectorKind::User)
+                .filter(|_| last == Some(SelectorKind::User) && part.contains('='))
             {
                 // The subject of a certificate contains commas.
                 subject.extend([",", part]);
@@ -162,26 +160,26 @@ impl MessageNames {
             }
         }
 
-        if let Some(vhost) = names.get_mut("vhost") {
+        if let Some(vhost) = names.get_mut(&SelectorKind::Vhost) {
             *vhost = vhost.replace("%2F", "/").replace("%2f", "/");
         }
         let message = Self(names);
-        match (message.name("peer"), message.identity().peer) {
+        match (message.name(SelectorKind::Peer), message.identity().peer) {
             (Some(peer), None) => Err(format!("`{peer}` is not an IP address")),
             _ => Ok(message),
         }
     }
 
-    fn name(&self, selector: &str) -> Option<&str> {
-        self.0.get(selector).map(String::as_str)
+    fn name(&self, kind: SelectorKind) -> Option<&str> {
+        self.0.get(&kind).map(String::as_str)
     }
 
     fn identity(&self) -> Identity<'_> {
         Identity {
-            peer: self.name("peer").and_then(|it| it.parse().ok()),
-            vhost: self.name("vhost"),
-            user: self.name("user"),
-            client: self.name("client"),
+            peer: self.name(SelectorKind::Peer).and_then(|it| it.parse().ok()),
+            vhost: self.name(SelectorKind::Vhost),
+            user: self.name(SelectorKind::User),
+            client: self.name(SelectorKind::Client),
         }
     }
 }
@@ -329,7 +327,7 @@ impl Config {
             who,
             known_as,
             direction,
-            address: message.name("address"),
+            address: message.name(SelectorKind::Address),
             syntax,
         }
     }
@@ -386,8 +384,11 @@ const MAX_WARNINGS: usize = 3;
 const MISSING_LIMITS: &str = "The limits are missing. Add --running to use those of a running sizegate, or add flags \
                               such as --max-message-size, --limit, or a --limits-file that contains them.";
 const NOT_RELOADED: &str = "\n\nwarning: the limits file has an edit that is not in force";
-const EXAMPLE: &str =
-    "use peer:, address:, client:, user: or vhost:, such as user:cam,address:events/yard";
+
+fn example() -> String {
+    let kinds = SelectorKind::listed(&[SelectorKind::Group]);
+    format!("use {kinds}, such as user:cam,address:events/yard")
+}
 
 /// The output of `sizegate explain --help`.
 pub(crate) const EXPLAIN_HELP: &str = "\

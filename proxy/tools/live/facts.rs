@@ -9,7 +9,7 @@ use crate::services::Services;
 use crate::services::blocking::{BlockingError, run_blocking};
 use crate::services::brokers::{RepeatedCut, RuleUse};
 use crate::services::names::without_signatures;
-use crate::services::traffic::{Load, ProblemReport};
+use crate::services::traffic::{Load, ProblemKind, ProblemReport};
 use crate::sockets::upstream::BrokerProbes;
 use crate::tools::report::collect::{Suggestion, make_report};
 use crate::tools::report::observed::{Observed, Oversized};
@@ -66,7 +66,7 @@ impl Facts {
         observed.is_shutting_down = self.services.lifecycle.is_draining();
         if observed.is_shutting_down {
             let text = "sizegate accepts no further client, and ends the open connections";
-            let problem = ProblemReport::new("shutdown requested", text);
+            let problem = ProblemReport::new(ProblemKind::ShutdownRequested, text);
             observed.problems.insert(0, problem);
         }
         make_report(observed, &settings, suggestion)
@@ -141,10 +141,10 @@ impl Facts {
         let mut problems = Vec::new();
         for (listen, reason) in brokers.closed_ports() {
             let text = format!("{listen} refuses clients; {reason}");
-            problems.push(ProblemReport::new("port closed", &text));
+            problems.push(ProblemReport::new(ProblemKind::PortClosed, &text));
         }
         for broker in brokers.unreachable() {
-            problems.push(ProblemReport::new("broker unreachable", &broker));
+            problems.push(ProblemReport::new(ProblemKind::BrokerUnreachable, &broker));
         }
         for (conflict, age) in rules.conflicts(brokers.limits()) {
             problems.extend((!rules.excuses(&conflict)).then(|| conflict.problem(age)));

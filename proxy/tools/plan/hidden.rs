@@ -9,11 +9,12 @@ use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
 use policy::{
-    AddressPattern, AddressSyntax, Comparison, Direction, HiddenNames, Identity, Limit, Lowering,
-    PartlyKnown, Rule, RuleLabel, RuleReach, Selector, VerdictKind, selectors,
+    AddressPattern, AddressSyntax, Comparison, Direction, Identity, KindSet, Limit, Lowering,
+    PartlyKnown, Rule, RuleLabel, RuleReach, Selector, SelectorKind, VerdictKind, selectors,
 };
 
 use super::change::{CompiledLimits, PlannedChange};
+use crate::services::names::ClientKey;
 use crate::services::traffic::sizes::shape::{is_unsafe, shape};
 use crate::services::traffic::{MAX_UNSAMPLED, MOST_CLIENTS, Note, Peak, SizeClass, is_sampled};
 use crate::tools::report::observed::Observed;
@@ -144,9 +145,9 @@ impl<'a> HiddenMessages<'a> {
                 continue;
             }
 
-            let hides_clients = class.hidden.user || class.hidden.client || class.hidden.vhost;
+            let hides_clients = !class.known.has_all(ClientKey::KINDS);
             let parts = match &*suspects {
-                Some(clients) if hides_clients && !messages.hidden.aliases => {
+                Some(clients) if hides_clients && !messages.has_aliases => {
                     let part = |client: &&'a Peak| self.part_of(class, &messages, client);
                     clients.iter().filter_map(part).collect()
                 }
@@ -251,19 +252,12 @@ impl<'a> HiddenMessages<'a> {
     fn messages_of<'c>(&self, class: &'c SizeClass) -> PartlyKnown<'c> {
         let note = &class.largest;
         let knows_address = !self.is_sample(class) && !note.lacks_address();
-        let is_current = note.reloads == self.observed.reloads;
-        // Only a further name explains a rule that the note's own names do not match.
-        let aliases =
-            is_current && note.has_rule && self.change.now.judge.limit(note).size.0 != note.limit;
-        let any = self.lacks_receivers();
         PartlyKnown {
-            hidden: class.hidden.or(HiddenNames {
-                vhost: any,
-                user: any,
-                client: any,
-                peer: any,
-                aliases,
-            }),
+            known: match self.lacks_receivers() {
+                true => KindSet::default(),
+                false => class.known,
+            },
+            has_aliases: class.has_aliases,
             address: (knows_address && class.prefix.is_none()).then_some(&*note.address),
             pattern: pattern_of(class).filter(|_| knows_address),
             ..noted(note)
@@ -284,23 +278,28 @@ impl<'a> HiddenMessages<'a> {
         } else {
             &client.largest.note
         };
-        let who = Identity {
-            peer: all.who.peer,
-            ..note.identity()
-        };
-
-        let is_member = (all.hidden.user || note.client.user == class.largest.client.user)
-            && (all.hidden.vhost || who.vhost == all.who.vhost)
-            && (all.hidden.client || who.client == all.who.client);
+        let same = note.kinds_like(&class.largest);
+        let is_member = same.has_all(all.known & ClientKey::KINDS);
         if !is_member || note.size < class.smallest {
             return None;
         }
 
-        let mut part = all.clone();
-        part.who = who;
-        part.hidden = HiddenNames {
-            peer: all.hidden.peer,
-            ..note.hidden_names()
+        let Identity {
+            vhost,
+            user,
+            client,
+            ..
+        } = note.identity();
+        let part = PartlyKnown {
+            who: Identity {
+                vhost,
+                user,
+                client,
+                ..all.who
+            },
+            known: note.known() & ClientKey::KINDS | all.known & !ClientKey::KINDS,
+            has_aliases: note.has_aliases(),
+            ..all.clone()
         };
         Some((part, note.size.min(class.accepted_size())))
     }
@@ -308,16 +307,12 @@ impl<'a> HiddenMessages<'a> {
     /// Any message of the client of a note, in each protocol of the site.
     fn anything_of<'n>(&self, note: &'n Note) -> impl Iterator<Item = PartlyKnown<'n>> {
         let classes = self.observed.classes_of(self.direction);
-        let hidden = HiddenNames {
-            peer: true,
-            ..note.hidden_names()
-        };
         let syntaxes = policy::all_syntaxes()
             .into_iter()
             .filter(|syntax| classes.iter().any(|it| it.largest.syntax == *syntax));
         syntaxes.map(move |syntax| PartlyKnown {
             syntax,
-            hidden,
+            known: note.known() & ClientKey::KINDS,
             address: None,
             ..noted(note)
         })
@@ -353,7 +348,8 @@ pub(super) fn noted(note: &Note) -> PartlyKnown<'_> {
     PartlyKnown {
         syntax: note.syntax,
         who: note.identity(),
-        hidden: note.hidden_names(),
+        known: note.known(),
+        has_aliases: note.has_aliases(),
         address: (!note.lacks_address()).then_some(&*note.address),
         pattern: None,
     }
@@ -382,13 +378,8 @@ fn pattern_of(class: &SizeClass) -> Option<AddressPattern> {
 /// Why it is unknown whether a lower limit refuses one of these messages.
 fn reason(lowering: &Lowering<'_>, class: &SizeClass, messages: &PartlyKnown<'_>) -> String {
     let cause = &lowering.cause.rule;
-    let hidden = messages.hidden;
     let name = cause.typed().unwrap_or(cause);
 
-    let why_for = |is_hidden: bool, name: Option<&str>| match is_hidden {
-        true => Some(MERGED),
-        false => name.is_some_and(policy::is_masked).then_some(MASKED),
-    };
     let why = cause
         .selectors()
         .iter()
@@ -403,16 +394,26 @@ fn reason(lowering: &Lowering<'_>, class: &SizeClass, messages: &PartlyKnown<'_>
             Selector::Address(_) => {
                 Some("may match smaller messages, whose addresses are only sampled")
             }
-            Selector::Peer(_) => hidden
-                .peer
-                .then_some("may be among a sender's further IP addresses, which are not recorded"),
-            Selector::Client(_) => why_for(hidden.client, messages.who.client),
-            Selector::User(_) | Selector::Group(_) | Selector::Vhost(_) => match hidden.aliases {
-                true => {
-                    Some("may match a further name of a client, such as the subject of a token")
-                }
-                false => why_for(hidden.user || hidden.vhost, messages.who.user),
-            },
+            _ if !messages.hides(selector) => {
+                let name = match selector.kind() {
+                    SelectorKind::Client => messages.who.client,
+                    SelectorKind::Peer => None,
+                    _ => messages.who.user,
+                };
+                name.is_some_and(policy::is_masked).then_some(MASKED)
+            }
+            Selector::Peer(_) => {
+                Some("may be among a sender's further IP addresses, which are not recorded")
+            }
+            Selector::User(_) | Selector::Group(_) | Selector::Vhost(_) if messages.has_aliases => {
+                Some("may match a further name of a client, such as the subject of a token")
+            }
+            _ if !class.largest.known().has(selector.kind())
+                && selector.kind() != SelectorKind::Group =>
+            {
+                Some("may match a name that is not recorded")
+            }
+            _ => Some(MERGED),
         });
 
     format!(

@@ -42,8 +42,11 @@ pub(super) fn find<'a>(
         // RabbitMQ reads the MQTT user `shop:billing` as `billing` in `shop`.
         let names = note.names_with(note.identity());
         for who in [names.own].into_iter().chain(names.others) {
-            let mut message = PartlyKnown { who, ..noted(note) };
-            message.hidden.aliases = false;
+            let message = PartlyKnown {
+                who,
+                has_aliases: false,
+                ..noted(note)
+            };
 
             let covering = comparison.covering(&message);
             let matching = covering.iter().filter_map(|it| changed.get(it)).flatten();

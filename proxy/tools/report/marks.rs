@@ -94,7 +94,7 @@ fn blocked_reason(report: &Report) -> Option<String> {
     let blocks = report
         .problems
         .iter()
-        .filter(|problem| problem.is(&ProblemKind::Blocked));
+        .filter(|problem| problem.kind == ProblemKind::Blocked);
     blocks
         .map(|problem| problem.text.clone())
         .reduce(|all, reason| format!("{all}, {reason}"))

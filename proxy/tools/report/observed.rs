@@ -106,7 +106,7 @@ impl Observed {
     }
 
     pub(crate) fn has_problem(&self, kind: &ProblemKind) -> bool {
-        self.problems.iter().any(|problem| problem.is(kind))
+        self.problems.iter().any(|problem| problem.kind == *kind)
     }
 
     /// The classes of all sent messages, also those that `--since` leaves out.

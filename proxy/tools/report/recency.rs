@@ -40,7 +40,7 @@ fn of_problem(
         _ if episode.has_backlog => Recency::Now,
         Some(Outdated::RuleDeleted) => Recency::Ended,
         _ if problem.is_lasting() => Recency::Now,
-        _ if RECORDED_ONCE.iter().any(|kind| problem.is(kind)) => Recency::Recent,
+        _ if RECORDED_ONCE.contains(&problem.kind) => Recency::Recent,
         // The new limit may delay the client too, which is recorded only up to a minute later.
         Some(Outdated::RuleChanged) => by_age.max(Recency::Recent),
         _ => by_age,
@@ -153,7 +153,7 @@ fn key(rule: &RuleLabel) -> (&str, Vec<String>) {
 
 /// These are recorded once for a connection or a process, although their cause lasts. So their age proves no end.
 const RECORDED_ONCE: [ProblemKind; 6] = [
-    ProblemKind::Quota("client would be held"),
+    ProblemKind::WouldHold,
     ProblemKind::OneAddress,
     ProblemKind::OtherAddress,
     ProblemKind::UnknownForwarded,

@@ -14,6 +14,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::hash::Hash;
 use std::net::IpAddr;
 
+use policy::SelectorKind as Kind;
 use serde::{Deserialize, Serialize};
 
 use super::attention::{Attention, RowIndex};
@@ -178,7 +179,7 @@ impl<'a> Indexer<'a> {
             }
             user.found_by = match user.by_vhost.is_empty() {
                 true => self.of_user(user, sent_to, report),
-                false => self.add([terms("user", [&user.name]).collect()]),
+                false => self.add([terms(Kind::User, [&user.name]).collect()]),
             };
         }
         report.by_user = users;
@@ -195,7 +196,7 @@ impl<'a> Indexer<'a> {
             .filter(|row| is_in(&row.vhosts, &user.vhosts));
         let mut own = names(user);
         own.extend(addresses(user, report));
-        own.extend(terms("address", sent_to.map(|row| &row.address)));
+        own.extend(terms(Kind::Address, sent_to.map(|row| &row.address)));
         own.extend(
             linked(&report.oversized, &user.refusals).flat_map(|entry| of_message(&entry.message)),
         );
@@ -227,7 +228,7 @@ impl<'a> Indexer<'a> {
             }
             row.found_by = match row.by_vhost.is_empty() {
                 true => self.of_address(row, senders(row), report),
-                false => self.add([terms("address", [&row.address]).collect()]),
+                false => self.add([terms(Kind::Address, [&row.address]).collect()]),
             };
         }
         report.by_address = rows;
@@ -235,9 +236,9 @@ impl<'a> Indexer<'a> {
 
     /// `senders` are the clients whose largest message it has had.
     fn of_address(&mut self, row: &AddressReport, senders: Vec<usize>, report: &Report) -> FoundBy {
-        let own = terms("address", [&row.address])
-            .chain(terms("user", &row.users))
-            .chain(terms("vhost", &row.vhosts));
+        let own = terms(Kind::Address, [&row.address])
+            .chain(terms(Kind::User, &row.users))
+            .chain(terms(Kind::Vhost, &row.vhosts));
         let mut lists = vec![own.collect()];
         lists.extend(row.senders.iter().map(of_name));
         lists.extend(
@@ -283,9 +284,9 @@ impl<'a> Indexer<'a> {
         }
 
         for row in address_parts(&report.by_address) {
-            let own = terms("address", [&row.address])
-                .chain(terms("user", row.users.first()))
-                .chain(terms("vhost", &row.vhosts));
+            let own = terms(Kind::Address, [&row.address])
+                .chain(terms(Kind::User, row.users.first()))
+                .chain(terms(Kind::Vhost, &row.vhosts));
             limited
                 .entry(&row.rule)
                 .or_default()
@@ -359,7 +360,7 @@ impl<'a> Indexer<'a> {
             let row = users.get(&busy.name);
             busy.found_by = match row {
                 Some(row) => row.found_by.clone(),
-                None => self.add([terms("user", [&busy.name]).collect()]),
+                None => self.add([terms(Kind::User, [&busy.name]).collect()]),
             };
             // A slot does not know the share of each vhost.
             if row.is_none_or(|row| row.by_vhost.is_empty()) {
@@ -435,20 +436,20 @@ fn names(row: &GroupReport) -> Terms {
         [row.user.as_ref(), row.client.as_ref(), None],
         row.from.parse().ok(),
     );
-    names.extend(terms("vhost", &row.vhosts).chain(terms("group", &row.group)));
+    names.extend(terms(Kind::Vhost, &row.vhosts).chain(terms(Kind::Group, &row.group)));
     names
 }
 
 fn addresses(row: &GroupReport, report: &Report) -> Terms {
     let refused = linked(&report.oversized, &row.refusals).map(|entry| &entry.message.address);
-    terms("address", refused)
+    terms(Kind::Address, refused)
         .chain(largest_addresses(row))
         .collect()
 }
 
 fn largest_addresses(row: &GroupReport) -> impl Iterator<Item = String> {
     let largest = [&row.sent.largest_address, &row.received.largest_address];
-    terms("address", largest.into_iter().flatten())
+    terms(Kind::Address, largest.into_iter().flatten())
 }
 
 /// The indexes of the clients, by each of their keys.
@@ -468,23 +469,23 @@ fn grouped<'a, Keys: IntoIterator<Item: Hash + Eq>>(
 fn of_problem(problem: &ProblemReport) -> Terms {
     // A problem does not say which of the two its name is.
     let name = problem.client.as_ref().or(problem.claimed_name.as_ref());
-    terms("user", name)
-        .chain(terms("client", name))
-        .chain(terms("client", &problem.client_id))
-        .chain(terms("client", &problem.sole_id))
-        .chain(terms("client", &problem.claimed_client))
-        .chain(terms("client", &problem.earlier_clients))
-        .chain(terms("vhost", &problem.vhost))
-        .chain(terms("peer", problem.peer))
-        .chain(terms("peer", &problem.peers))
-        .chain(terms("text", [&problem.kind, &problem.text]))
+    terms(Kind::User, name)
+        .chain(terms(Kind::Client, name))
+        .chain(terms(Kind::Client, &problem.client_id))
+        .chain(terms(Kind::Client, &problem.sole_id))
+        .chain(terms(Kind::Client, &problem.claimed_client))
+        .chain(terms(Kind::Client, &problem.earlier_clients))
+        .chain(terms(Kind::Vhost, &problem.vhost))
+        .chain(terms(Kind::Peer, problem.peer))
+        .chain(terms(Kind::Peer, &problem.peers))
+        .chain(terms("text", [problem.kind.name(), &problem.text]))
         .chain(terms("text", &problem.hint))
         .collect()
 }
 
 fn of_message(message: &MessageReport) -> Terms {
     let mut names = of_name(&message.client);
-    names.extend(terms("address", [&message.address]));
+    names.extend(terms(Kind::Address, [&message.address]));
     names
 }
 
@@ -500,15 +501,15 @@ fn of_client(
 ) -> Terms {
     let joined = (user != Some(name) && id != Some(name)).then_some(name);
     terms("text", joined)
-        .chain(terms("user", user))
-        .chain(terms("client", id))
-        .chain(terms("vhost", vhost))
-        .chain(terms("peer", peer))
+        .chain(terms(Kind::User, user))
+        .chain(terms(Kind::Client, id))
+        .chain(terms(Kind::Vhost, vhost))
+        .chain(terms(Kind::Peer, peer))
         .collect()
 }
 
 fn terms(
-    kind: &'static str,
+    kind: impl std::fmt::Display,
     values: impl IntoIterator<Item: std::fmt::Display>,
 ) -> impl Iterator<Item = String> {
     values

@@ -1,7 +1,7 @@
 //! The selector that an operator copies from the details of a client or a user into a rule.
 //!
-//! Names come from peers, and selectors have no escapes. So a row gets a selector only if a rule reads each name as it
-//! is, and matches no other listed row. The text is one word, which a shell and a limits file read alike.
+//! A row gets a selector only if each name can be written, and the rule matches no other listed row.
+//! The text is one word, which a shell and a limits file read alike.
 //!
 //! No rule can require that a name is missing, so `client:meter7` also matches a client that logs in later with this id
 //! and a user. The terminal never breaks a selector into lines, because the first line alone would be a valid rule for
@@ -9,11 +9,12 @@
 
 use std::collections::{HashMap, HashSet};
 
-use policy::{AddressSyntax, VhostSource, is_masked};
+use policy::SelectorKind::{self, Client, User, Vhost};
+use policy::{AddressSyntax, VhostSource};
 use serde::{Deserialize, Serialize};
-use unicode_width::UnicodeWidthChar;
 
-use crate::services::names::{ClientKey, is_altered};
+use crate::services::names::ClientKey;
+use crate::services::selector::{common_name, is_attribute, selector};
 use crate::services::traffic::Note;
 use crate::tools::shared::draft::shell_word;
 
@@ -82,7 +83,7 @@ impl<'a> SelectorWriter<'a> {
 
         let mut matched = self.clients.get(&(id, user, vhost)).into_iter().flatten();
         let is_shared = matched.any(|other| **other != note.client);
-        let names = [("vhost", vhost), ("user", user), ("client", Some(id))];
+        let names = [(Vhost, vhost), (User, user), (Client, Some(id))];
         written(&names, is_shared.then_some(SHARED_ID))
     }
 
@@ -95,66 +96,30 @@ impl<'a> SelectorWriter<'a> {
             true => matched.any(|other| *other != whole).then_some(SHARED_USER),
             false => Some(UNVERIFIED),
         };
-        Some(written(&[("user", Some(user))], objection))
+        Some(written(&[(User, Some(user))], objection))
     }
 }
 
 /// `objection` is a reason to show none although the names can be written.
-fn written(names: &[(&str, Option<&str>)], objection: Option<&str>) -> RowSelector {
-    let names = names
-        .iter()
-        .filter_map(|(kind, name)| Some((*kind, (*name)?)));
-    let fault = names.clone().find_map(|(kind, name)| {
-        let noun = if kind == "client" { "client id" } else { kind };
-        Some(format!("Its {noun} {}.", fault(kind, name)?))
+fn written(names: &[(SelectorKind, Option<&str>)], objection: Option<&str>) -> RowSelector {
+    let parts = names.iter().filter_map(|&(kind, name)| {
+        let noun = if kind == Client { " id" } else { "" };
+        let part = selector(kind, name?).and_then(without_commands);
+        Some(part.map_err(|fault| format!("Its {kind}{noun} {fault}.")))
     });
-    match fault.or(objection.map(str::to_owned)) {
-        Some(why) => RowSelector::NoSelector(why),
-        None => {
-            let parts = Vec::from_iter(names.map(|(kind, name)| format!("{kind}:{name}")));
-            RowSelector::Selector(shell_word(&parts.join(",")))
-        }
+    match (parts.collect::<Result<Vec<_>, _>>(), objection) {
+        (Err(why), _) => RowSelector::NoSelector(why),
+        (Ok(_), Some(why)) => RowSelector::NoSelector(why.to_owned()),
+        (Ok(parts), None) => RowSelector::Selector(shell_word(&parts.join(","))),
     }
 }
 
-/// Why a name cannot be copied into a selector of this kind.
-fn fault(kind: &str, name: &str) -> Option<&'static str> {
-    let is_invisible = |c: char| {
-        c != ' ' && c.is_whitespace()
-            || c.width().is_none_or(|it| it == 0) && !c.is_alphanumeric()
-            || c == '\u{AD}'
-    };
-    let is_vhost = kind == "vhost";
-    Some(if is_altered(name) && (is_vhost || !is_masked(name)) {
-        "is shortened or changed here, so a rule with this text would miss it"
-    } else if name.contains(is_invisible) {
-        "has a line break or an invisible character, which a copy would lose"
-    } else if name.contains('*') || is_vhost && name.contains('#') {
-        "has a wildcard, so a rule would match other names too"
-    } else if name.contains(',') {
-        "has a comma, which separates the selectors of a rule"
-    } else if name.trim() != name {
-        "begins or ends with a space, which rules ignore"
-    } else if is_vhost && name.to_uppercase().contains("%2F") {
-        "has %2F, which rules read as a slash"
-    } else if name.contains(['$', '`', ';', '&', '|', '<', '>', '(', ')', '!']) {
-        // Quotes do not help if the operator pastes them between other quotes, as in `echo '--deny …'`.
-        "has a character that could make a shell run a command"
-    } else {
-        return None;
-    })
-}
-
-/// The common name of a certificate's subject, because a selector cannot have its commas. Any other name stays.
-fn common_name(user: &str) -> &str {
-    let is_subject = user.split(',').all(is_attribute) && !user.contains(['\\', '+']);
-    let found = user.split(',').find(|it| it.starts_with("CN="));
-    found.filter(|_| is_subject).unwrap_or(user)
-}
-
-fn is_attribute(text: &str) -> bool {
-    let kind = text.split_once('=').map_or("", |(kind, _)| kind);
-    !kind.is_empty() && kind.chars().all(|c| c.is_ascii_alphanumeric() || c == '.')
+/// Quotes do not help if the operator pastes them between other quotes, as in `echo '--deny …'`.
+fn without_commands(selector: String) -> Result<String, &'static str> {
+    match selector.contains(['$', '`', ';', '&', '|', '<', '>', '(', ')', '!']) {
+        true => Err("has a character that could make a shell run a command"),
+        false => Ok(selector),
+    }
 }
 
 /// The names by which a rule finds a user. It also reads `shop:alice` as `alice`, and finds an attribute such as `CN=a`

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use gate::RefusedIds;
-use policy::{AddressSyntax, Alias, Direction, HiddenNames, RuleLabel, VerdictKind};
+use policy::{AddressSyntax, Alias, Direction, KindSet, RuleLabel, SelectorKind, VerdictKind};
 use tokio::time::Instant;
 
 use super::format::{self, Spans, Ways};
@@ -172,6 +172,14 @@ impl Loader<'_> {
             peer: class.samples > 1,
             aliases: false,
         });
+        // A kind that a snapshot does not store is unknown.
+        let stored = KindSet::with(|kind| match kind {
+            SelectorKind::Peer => !spread.peer,
+            SelectorKind::Client => !spread.id,
+            SelectorKind::User => !spread.user,
+            SelectorKind::Vhost => !spread.vhost,
+            SelectorKind::Address | SelectorKind::Group => false,
+        });
 
         SizeClass {
             last_seen,
@@ -180,13 +188,8 @@ impl Loader<'_> {
             routes: Vec::new(),
             first_reloads: if spread.limits { 0 } else { largest.reloads },
             broker_limit: class.broker_limit.filter(|it| *it > 0),
-            hidden: largest.hidden_names().or(HiddenNames {
-                vhost: spread.vhost,
-                user: spread.user,
-                client: spread.id,
-                peer: spread.peer,
-                aliases: spread.aliases,
-            }),
+            known: largest.known() & stored,
+            has_aliases: largest.has_aliases() || spread.aliases,
             largest,
             recent: None,
             prefix: class.prefix.as_deref().map(text),
@@ -290,7 +293,7 @@ impl Loader<'_> {
             .as_deref()
             .filter(|all| all.len() <= MAX_LINKED);
         ProblemReport {
-            kind: text(&problem.kind),
+            kind: text(&problem.kind).into(),
             client: problem.client.as_deref().map(text),
             client_id: problem.client_id.as_deref().map(text),
             sole_id: problem.sole_id.as_deref().map(text),
@@ -376,15 +379,11 @@ fn largest_deliveries(clients: &[ClientRow]) -> Vec<SizeClass> {
         .filter_map(|row| row.peaks.of(Direction::ToClient));
     Vec::from_iter(peaks.map(|peak| {
         let Sighting { note, last_seen } = &peak.largest;
-        let hidden = HiddenNames {
-            peer: true,
-            ..note.hidden_names()
-        };
         SizeClass {
             last_seen: *last_seen,
             smallest: 0,
             first_reloads: 0,
-            hidden,
+            known: note.known() & ClientKey::KINDS,
             ..SizeClass::of(note, 0)
         }
     }))

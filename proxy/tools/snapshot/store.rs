@@ -5,7 +5,7 @@ use std::fmt::Write;
 use std::net::IpAddr;
 use std::time::{Duration, UNIX_EPOCH};
 
-use policy::{AddressSyntax, Direction, Mode, Policy, VerdictKind};
+use policy::{AddressSyntax, Direction, Mode, Policy, SelectorKind, VerdictKind};
 use tokio::time::Instant;
 
 use super::format::{self, Spans, Ways};
@@ -180,11 +180,11 @@ fn class(class: &SizeClass, reloads: u32) -> format::Class {
         spread: Some(format::Spread {
             smallest: class.smallest,
             limits: class.first_reloads != reloads,
-            vhost: class.hidden.vhost,
-            user: class.hidden.user,
-            id: class.hidden.client,
-            peer: class.hidden.peer,
-            aliases: class.hidden.aliases,
+            vhost: !class.known.has(SelectorKind::Vhost),
+            user: !class.known.has(SelectorKind::User),
+            id: !class.known.has(SelectorKind::Client),
+            peer: !class.known.has(SelectorKind::Peer),
+            aliases: class.has_aliases,
         }),
         broker_limit: class.broker_limit,
         upstreams: upstreams(class),
@@ -258,7 +258,7 @@ fn verdict(verdict: VerdictKind) -> format::Verdict {
 
 fn problem(problem: &ProblemReport) -> format::Problem {
     format::Problem {
-        kind: problem.kind.clone(),
+        kind: problem.kind.to_string(),
         client: problem.client.clone(),
         client_id: problem.client_id.clone(),
         sole_id: problem.sole_id.clone(),

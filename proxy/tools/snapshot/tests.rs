@@ -321,7 +321,10 @@ fn a_dry_run_shows_until_its_own_node_has_a_newer_snapshot() {
     let other = edited(&enforcing, "/source/host", json!("other"));
     for (newer, is_shown) in [(other, true), (enforcing, false)] {
         let report = report_on(&[dry.clone(), newer]);
-        let is_listed = report.problems.iter().any(|it| it.kind == "dry run");
+        let is_listed = report
+            .problems
+            .iter()
+            .any(|it| it.kind == crate::services::traffic::ProblemKind::DryRun);
         assert_eq!([report.dry_run, is_listed], [is_shown; 2]);
     }
 }

@@ -20,7 +20,7 @@ use super::format::{Limits, Snapshot, Source};
 use super::load::{Loader, UNDATED, count, text};
 use super::{SnapshotFile, restarts};
 use crate::services::traffic::{
-    self, Busiest, ClientRow, Figures, Load, ProblemReport, Sums, Tally, UserSums,
+    self, Busiest, ClientRow, Figures, Load, ProblemKind, ProblemReport, Sums, Tally, UserSums,
 };
 use crate::settings::config::limits_file::settings_of;
 use crate::tools::report::observed::Observed;
@@ -82,11 +82,13 @@ pub(super) fn unite(
         if nodes.insert(&source.node) {
             if !has_newest_limits {
                 let text = "the rules shown are those of the newest snapshot";
-                observed.problems.push(problem("limits differ", text));
+                observed
+                    .problems
+                    .push(problem(ProblemKind::LimitsDiffer, text));
             }
             if observed.is_dry_run && has_enforcing_node {
                 let text = "this node enforces no limit";
-                observed.problems.push(problem("dry run", text));
+                observed.problems.push(problem(ProblemKind::DryRun, text));
             }
         } else {
             // The clients of an earlier process of a node have gone, or are counted by its successor.

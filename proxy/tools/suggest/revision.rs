@@ -289,12 +289,11 @@ impl<'a> Revision<'a> {
     /// The largest message that a rule in force may have without that being known, because its class has lost names.
     fn hidden_need(&self, target: Target) -> u64 {
         let hides_name = |class: &SizeClass, selector: &Selector| match selector {
-            Selector::Client(_) => class.hidden.client,
-            Selector::Peer(_) => class.hidden.peer,
             // A class that has lost one of these is shared.
             Selector::Address(_) | Selector::User(_) | Selector::Group(_) | Selector::Vhost(_) => {
                 false
             }
+            _ => !class.known.has(selector.kind()),
         };
         let hides = |class: &SizeClass| {
             class.is_shared()

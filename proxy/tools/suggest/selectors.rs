@@ -5,9 +5,10 @@
 
 use std::collections::BTreeSet;
 
-use policy::{AddressSyntax, Selector, all_syntaxes, mistake, selectors};
+use policy::{AddressSyntax, Selector, SelectorKind, all_syntaxes, mistake, selectors};
 
 use super::outliers::{FAR, MIN_OUTLIER, is_large, is_lone, senders};
+use crate::services::selector::{name_in_rule, selector};
 use crate::services::traffic::SizeClass;
 use crate::services::traffic::sizes::shape::{UNSAFE, is_unsafe, stem, words};
 
@@ -107,29 +108,21 @@ pub(super) fn for_exception(class: &SizeClass, pattern: &str) -> Selectors {
 /// named it would take the client out of `vhost:/`.
 pub(super) fn in_vhost(rule: &[Selector], class: &SizeClass) -> Option<Selectors> {
     let vhost = class.largest.client.vhost.as_deref()?;
-    if class.largest.syntax == AddressSyntax::Topic || vhost.contains(|c| is_unsafe(c) || c == '#')
-    {
+    if class.largest.syntax == AddressSyntax::Topic {
         return None;
     }
-    Some([rule, &[checked(&format!("vhost:{vhost}"))?]].concat())
+    let vhost = selector(SelectorKind::Vhost, vhost).ok()?;
+    Some([rule, &[checked(&vhost)?]].concat())
 }
 
 /// The user of a class, if a rule can name it. Of a certificate's subject, that is the common name.
 pub(super) fn user(class: &SizeClass) -> Option<&str> {
     let name = class.largest.user().filter(|_| !class.has_several_users)?;
-    let is_subject = name
-        .split(',')
-        .all(|it| it.contains('=') && !it.contains(['\\', '+']));
-    let name = name
-        .split(',')
-        .find(|it| is_subject && it.starts_with("CN="))
-        .unwrap_or(name);
-    let is_exact = !name.contains(|c| is_unsafe(c) && !(c == '…' && policy::is_masked(name)));
-    is_exact.then_some(name)
+    name_in_rule(SelectorKind::User, name).ok()
 }
 
 fn user_selector(class: &SizeClass) -> Option<Selector> {
-    checked(&format!("user:{}", user(class)?))
+    checked(&selector(SelectorKind::User, user(class)?).ok()?)
 }
 
 fn checked(text: &str) -> Option<Selector> {

@@ -155,7 +155,7 @@ async fn amqp_clients_may_share_a_name() {
         site.report()
             .problems
             .into_iter()
-            .map(|problem| problem.kind),
+            .map(|problem| problem.kind.to_string()),
     );
     assert_eq!(kinds, ["login flood"]);
 }

@@ -7,14 +7,10 @@ use super::{Check, CheckTopic, sentence};
 use crate::services::traffic::{ProblemKind, ProblemReport};
 
 /// The match has no wildcard, so that a new kind cannot be forgotten.
-pub(super) fn check(
-    kind: &ProblemKind,
-    problem: &ProblemReport,
-    settings: &Settings,
-) -> Option<Check> {
+pub(super) fn check(problem: &ProblemReport, settings: &Settings) -> Option<Check> {
     use ProblemKind::*;
 
-    match kind {
+    match problem.kind {
         UncheckedWebSocket => {
             let policy = &settings.policy;
             let is_still_forwarded = settings.amqp10.on_opaque == OnUnknown::Forward
@@ -48,6 +44,12 @@ pub(super) fn check(
         BrokerRefusedLogin | Blocked | DroppedAfterDetach => None,
         // These concern clients, and let nothing past the limits.
         ClientRejected | Ceiling | Tls | LoginRefused | Denied | Unresponsive | Evicted
-        | JobKept | MissedRefusal | OneAddress | Quota(_) | MemoryShort | MemoryNearHigh => None,
+        | JobKept | MissedRefusal | OneAddress | MemoryShort | MemoryNearHigh => None,
+        // These follow from a rate or a connection limit.
+        Delayed | WouldDelay | Held | WouldHold | ReadAheadFull | ReadAheadWouldFill
+        | HoldExpired | EndedWhileDelayed => None,
+        // These are derived from facts that have checks of their own.
+        BrokerLimitBelowRule | BrokerRefusedMessage | BrokerCutMessage | BrokerUnreachable
+        | PortClosed | ShutdownRequested | LimitsDiffer | DryRun | Other(_) => None,
     }
 }

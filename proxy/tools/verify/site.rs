@@ -58,7 +58,7 @@ impl Site {
         let settings = facts.services.settings.current();
         let policy = &settings.policy;
         let brokers = &facts.services.brokers;
-        let problems = facts.services.traffic.problems().with_kinds();
+        let problems = facts.services.traffic.problems().report();
         let traffic = &facts.services.traffic;
         let classes = brokers.share_limits(traffic.size_classes());
         let job_copies = brokers.share_limits(traffic.job_copies());
@@ -77,9 +77,8 @@ impl Site {
         let mut kinds = BTreeSet::new();
         let newest = problems
             .iter()
-            .filter(|(kind, _)| kinds.insert(kind.name()));
-        checks
-            .extend(newest.filter_map(|(kind, problem)| problems::check(kind, problem, &settings)));
+            .filter(|problem| kinds.insert(problem.kind.name()));
+        checks.extend(newest.filter_map(|problem| problems::check(problem, &settings)));
         checks.extend(self.blind_upstreams.iter().map(|upstream| {
             CheckTopic::Logins
                 .note(format!("listeners with and without client certificates share the upstream {upstream}, which cannot tell them apart"))
@@ -131,7 +130,7 @@ impl Site {
         broker: &str,
         state: BrokerState,
         brokers: &BrokerStates,
-        problems: &[(ProblemKind, ProblemReport)],
+        problems: &[ProblemReport],
     ) -> Check {
         let own = self
             .listeners
@@ -143,7 +142,7 @@ impl Site {
             several => format!("{} forward to {broker}", several.join(" and ")),
         };
 
-        let mismatch = problems.iter().find_map(|(kind, _)| match kind {
+        let mismatch = problems.iter().find_map(|problem| match &problem.kind {
             ProblemKind::Mismatch { broker: own, hint } if **own == *broker => Some(hint),
             _ => None,
         });

@@ -16,14 +16,16 @@ mod partly_known;
 
 use std::collections::{HashMap, HashSet};
 
-pub use self::partly_known::{HiddenNames, PartlyKnown};
+pub use self::partly_known::PartlyKnown;
 use self::partly_known::{ListedRule, Matcher, RuleMatch};
 use super::overlap::extent::{Extent, Members};
 use crate::matcher::clients::DEFAULT_VHOST;
 use crate::matcher::rule_set::{RuleId, RuleSet};
 use crate::pattern::Pattern;
 use crate::rules::rule::{AnyRule, vhost_of};
-use crate::{AddressSyntax, Direction, Glob, GroupName, Limit, Policy, Rule, Selector};
+use crate::{
+    AddressSyntax, Direction, Glob, GroupName, Limit, Policy, Rule, Selector, SelectorKind,
+};
 
 /// The limits of one direction today and afterwards.
 #[derive(Debug)]
@@ -147,7 +149,7 @@ impl<'a> Comparison<'a> {
                 .find(|old| {
                     // The default does not apply to an alias, so any rule for one can lower the limit.
                     let permitted =
-                        match is_added && messages.hidden.aliases && old.entry.rule.is_default() {
+                        match is_added && messages.has_aliases && old.entry.rule.is_default() {
                             true => u64::MAX,
                             false => old.entry.ceiling(),
                         };
@@ -326,7 +328,7 @@ impl<'a> ChangeTable<'a> {
     fn has_further_clients(&self, listed: &ListedRule<'_>, messages: &PartlyKnown<'_>) -> bool {
         let rule = listed.entry.rule;
         let has_server_name = messages.syntax == AddressSyntax::Topic
-            && (messages.who.vhost.is_some() || messages.hidden.vhost);
+            && (messages.who.vhost.is_some() || !messages.known.has(SelectorKind::Vhost));
         let mut vhosts = rule.selectors().iter().filter_map(vhost_of);
         rule.group()
             .is_some_and(|group| self.wider_groups.contains(group))

@@ -10,32 +10,9 @@ use crate::matcher::precedence::Precedence;
 use crate::matcher::rule_set::RuleId;
 use crate::pattern::{AddressMap, Fit};
 use crate::rules::rule::AnyRule;
-use crate::{AddressPattern, AddressSyntax, Identity, Rule, Selector};
-
-/// The names in which some messages may differ from the one that stands for them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the fields are named after the selectors")]
-pub struct HiddenNames {
-    pub vhost: bool,
-    pub user: bool,
-    pub client: bool,
-    pub peer: bool,
-    /// Whether rules also see a client under further names, such as the subject of a token. The lowest limit applies.
-    pub aliases: bool,
-}
-
-impl HiddenNames {
-    /// The names that either hides.
-    pub fn or(self, other: Self) -> Self {
-        Self {
-            vhost: self.vhost || other.vhost,
-            user: self.user || other.user,
-            client: self.client || other.client,
-            peer: self.peer || other.peer,
-            aliases: self.aliases || other.aliases,
-        }
-    }
-}
+use crate::{
+    AddressPattern, AddressSyntax, Alias, Identity, KindSet, Rule, Selector, SelectorKind,
+};
 
 /// Some messages, by one example.
 #[derive(Clone, Debug)]
@@ -44,12 +21,32 @@ pub struct PartlyKnown<'a> {
     pub syntax: AddressSyntax,
     /// The client of the example.
     pub who: Identity<'a>,
-    /// The names that may differ from those.
-    pub hidden: HiddenNames,
+    /// The kinds of names that all have in common with it. A rule for any other kind may match.
+    pub known: KindSet,
+    /// Whether rules also see a client under further names, such as the subject of a token. The lowest limit applies.
+    pub has_aliases: bool,
     /// The address of all, if that is known.
     pub address: Option<&'a str>,
     /// Otherwise, a pattern for all their addresses; none if they may have any.
     pub pattern: Option<AddressPattern>,
+}
+
+impl PartlyKnown<'_> {
+    /// Whether the example cannot show which of the messages a selector matches.
+    pub fn hides(&self, selector: &Selector) -> bool {
+        match selector {
+            Selector::Address(_) => self.address.is_none(),
+            Selector::Group(group) => {
+                self.hides_name(SelectorKind::User)
+                    || group.vhost().is_some() && self.hides_name(SelectorKind::Vhost)
+            }
+            _ => self.hides_name(selector.kind()),
+        }
+    }
+
+    fn hides_name(&self, kind: SelectorKind) -> bool {
+        !self.known.has(kind) || self.has_aliases && Alias::KINDS.has(kind)
+    }
 }
 
 /// How many of the messages a rule matches.
@@ -129,7 +126,7 @@ impl<'a, 'r> Matcher<'a, 'r> {
         for selector in rule.entry.rule.selectors().iter().rev() {
             found = found.min(match selector {
                 Selector::Address(_) => self.matches_address(rule, selector),
-                _ if self.is_hidden(selector) => RuleMatch::Unknown,
+                _ if self.messages.hides(selector) => RuleMatch::Unknown,
                 _ if self.client.matches(selector) => RuleMatch::All,
                 _ if self.client.may_match_hidden(selector) => RuleMatch::Unknown,
                 _ => RuleMatch::None,
@@ -187,9 +184,9 @@ impl<'a, 'r> Matcher<'a, 'r> {
 
     /// The precedence of a rule, unless it depends on something hidden.
     fn precedence(&self, listed: &ListedRule<'_>) -> Option<Precedence> {
-        let (rule, hidden) = (listed.entry.rule, self.messages.hidden);
+        let rule = listed.entry.rule;
         let member = match rule.group() {
-            Some(_) if hidden.user || hidden.aliases => return None,
+            Some(_) if self.messages.hides_name(SelectorKind::User) => return None,
             Some(group) => Some(self.client.fit_in(group)?),
             None => None,
         };
@@ -218,20 +215,6 @@ impl<'a, 'r> Matcher<'a, 'r> {
             (None, Some(all)) if own().is_apart(all) => RuleMatch::None,
             (None, Some(all)) if own().covers(all, &Members::default()) => RuleMatch::All,
             (None, _) => RuleMatch::Unknown,
-        }
-    }
-
-    fn is_hidden(&self, selector: &Selector) -> bool {
-        let hidden = self.messages.hidden;
-        match selector {
-            Selector::Peer(_) => hidden.peer,
-            Selector::Client(_) => hidden.client,
-            Selector::User(_) => hidden.user || hidden.aliases,
-            Selector::Vhost(_) => hidden.vhost || hidden.aliases,
-            Selector::Group(group) => {
-                hidden.user || hidden.aliases || hidden.vhost && group.vhost().is_some()
-            }
-            Selector::Address(_) => self.messages.address.is_none(),
         }
     }
 }

@@ -16,7 +16,7 @@ use super::shadows::{Assumed, Shadow, find_assuming};
 use crate::matcher::rule_set::{RuleId, RuleSet};
 use crate::pattern::Fit;
 use crate::rules::rule::AnyRule;
-use crate::{AddressSyntax, Selector};
+use crate::{AddressSyntax, Selector, SelectorKind};
 
 /// The outranked rules, each with the reason and the remedy. `set` is compiled from `rules`.
 pub(super) fn hints<'a, R: AnyRule, V>(
@@ -25,9 +25,9 @@ pub(super) fn hints<'a, R: AnyRule, V>(
     syntaxes: &[AddressSyntax],
 ) -> BTreeMap<RuleId, (&'a R, String)> {
     // Most files need no search. Several networks can cover all addresses, but only a wildcard covers all names.
-    let may_cover = |name: &str| {
+    let may_cover = |name: SelectorKind| {
         let mut of_rank = rules.iter().filter(|&rule| highest(rule) == Some(name));
-        of_rank.any(|rule| name == "peer" || is_catch_all(rule))
+        of_rank.any(|rule| name == SelectorKind::Peer || is_catch_all(rule))
     };
     let outranked = |assumed, name| {
         let found = may_cover(name).then(|| find_assuming(assumed, set, rules, syntaxes));
@@ -52,12 +52,12 @@ pub(super) fn hints<'a, R: AnyRule, V>(
     for (assumed, name, effect) in [
         (
             Assumed::UserName,
-            "user",
+            SelectorKind::User,
             "applies only to clients without a user name",
         ),
         (
             Assumed::ClientId,
-            "client",
+            SelectorKind::Client,
             "applies only to clients without a client id",
         ),
     ] {
@@ -70,10 +70,10 @@ pub(super) fn hints<'a, R: AnyRule, V>(
     }
 
     let [ipv4, ipv6] = [IpNet::V4(Ipv4Net::default()), IpNet::V6(Ipv6Net::default())];
-    let also_in_ipv6: HashSet<_> = outranked(Assumed::Network(ipv6), "peer")
+    let also_in_ipv6: HashSet<_> = outranked(Assumed::Network(ipv6), SelectorKind::Peer)
         .map(|(id, ..)| id)
         .collect();
-    for (id, rule, winner) in outranked(Assumed::Network(ipv4), "peer") {
+    for (id, rule, winner) in outranked(Assumed::Network(ipv4), SelectorKind::Peer) {
         let effect = match also_in_ipv6.contains(&id) {
             true => "never applies",
             false => "never applies to IPv4 clients",
@@ -83,9 +83,9 @@ pub(super) fn hints<'a, R: AnyRule, V>(
     hints
 }
 
-/// The name of the selector with the highest rank.
-fn highest(rule: &dyn AnyRule) -> Option<&'static str> {
-    rule.selectors().first().map(Selector::name)
+/// The kind of the selector with the highest rank.
+fn highest(rule: &dyn AnyRule) -> Option<SelectorKind> {
+    rule.selectors().first().map(Selector::kind)
 }
 
 /// Whether each selector begins with a wildcard, or is a whole address family.

@@ -1,7 +1,7 @@
 //! Finds selectors that are valid, but do not mean what they look like.
 
 use crate::pattern::Pattern;
-use crate::{AddressPattern, AddressSyntax, Group, Rule, Selector};
+use crate::{AddressPattern, AddressSyntax, Group, Rule, Selector, SelectorKind};
 
 impl Rule {
     /// A likely mistake for connections with these syntaxes, and what to write instead.
@@ -30,7 +30,7 @@ impl Group {
                          its CN, or repeat --group for each attribute".to_owned());
         }
         let in_users = names().find_map(|user| match user.split_once(':') {
-            Some(("user" | "client" | "group" | "peer", name)) => Some(format!(
+            Some((kind, name)) if kind.parse().is_ok_and(names_clients) => Some(format!(
                 "a group lists user names, not selectors; write {name}"
             )),
             _ if user.contains(';') => Some(format!(
@@ -40,6 +40,11 @@ impl Group {
         });
         in_users.or_else(|| in_vhost(self.name.vhost()?.text()))
     }
+}
+
+/// Whether a word before a colon is rather a selector than the vhost of a RabbitMQ user, or a part of a name.
+fn names_clients(kind: SelectorKind) -> bool {
+    ![SelectorKind::Address, SelectorKind::Vhost].contains(&kind)
 }
 
 fn in_any(text: &str) -> Option<String> {

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use gate::RefusedIds;
 use policy::{
-    AddressSyntax, Alias, ByteSize, ClientNames, Direction, HiddenNames, Identity, JudgedMessage,
-    Limit, Limits, Policy, SetBy, VerdictKind,
+    AddressSyntax, Alias, ByteSize, ClientNames, Direction, Identity, JudgedMessage, KindSet,
+    Limit, Limits, Policy, SelectorKind, SetBy, VerdictKind,
 };
 
 use crate::services::names::{ConnectionFields, LONGEST, bounded, is_altered};
@@ -194,18 +194,35 @@ impl Note {
         }
     }
 
-    /// The names that rules have seen otherwise than they are noted.
-    pub(crate) fn hidden_names(&self) -> HiddenNames {
+    /// The kinds of names that [`Note::identity`] has as rules have seen them. A rule for another kind causes doubt.
+    pub(crate) fn known(&self) -> KindSet {
         let who = self.identity();
         // The policy itself knows which rules may match a masked name.
-        let is_hidden = |name: &str| is_altered(name) && !policy::is_masked(name);
-        HiddenNames {
-            vhost: who.vhost.is_some_and(is_altered),
-            user: who.user.is_some_and(is_hidden),
-            client: who.client.is_some_and(is_hidden),
-            peer: false,
-            aliases: self.aliases.as_ref().is_none_or(|it| !it.is_empty()),
-        }
+        let is_known = |name: &str| !is_altered(name) || policy::is_masked(name);
+        KindSet::with(|kind| match kind {
+            SelectorKind::Peer => true,
+            SelectorKind::Client => who.client.is_none_or(is_known),
+            SelectorKind::User => who.user.is_none_or(is_known),
+            SelectorKind::Vhost => !who.vhost.is_some_and(is_altered),
+            // These are no names that a client sends.
+            SelectorKind::Address | SelectorKind::Group => false,
+        })
+    }
+
+    /// The kinds of names that it has in common with another note.
+    pub(crate) fn kinds_like(&self, other: &Self) -> KindSet {
+        KindSet::with(|kind| match kind {
+            SelectorKind::Peer => self.peer == other.peer,
+            SelectorKind::Client => self.client_id() == other.client_id(),
+            SelectorKind::User => self.client.user == other.client.user,
+            SelectorKind::Vhost => self.client.vhost == other.client.vhost,
+            SelectorKind::Address | SelectorKind::Group => false,
+        })
+    }
+
+    /// Whether rules may have seen its client under further names.
+    pub(crate) fn has_aliases(&self) -> bool {
+        self.aliases.as_ref().is_none_or(|it| !it.is_empty())
     }
 
     /// Whether rules have seen more than its address: the end of a very long one, or the queue of an AMQP 0-9-1 delivery.

@@ -1,87 +1,143 @@
 //! The kinds of listed problems. A new one does not compile until `tools/verify/problems.rs` says what it means there.
 
-use std::fmt;
+use serde::{Deserialize, Serialize};
+use strum::{AsRefStr, Display, EnumString};
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// Each text is the name in `top` and in snapshots, and the message of the log line if there is one.
+#[derive(Clone, Debug, PartialEq, Eq, AsRefStr, Display, EnumString, Serialize, Deserialize)]
+#[serde(from = "String", into = "String")]
 pub(crate) enum ProblemKind {
+    #[strum(to_string = "client rejected")]
     ClientRejected,
+    #[strum(to_string = "unknown protocol forwarded")]
     UnknownForwarded,
+    #[strum(to_string = "WebSocket not checked")]
     UncheckedWebSocket,
+    #[strum(to_string = "malformed data received")]
     Malformed,
+    #[strum(to_string = "control packet too large")]
     ControlOversize,
+    #[strum(to_string = "ceiling exceeded")]
     Ceiling,
+    #[strum(to_string = "TLS failed")]
     Tls,
+    #[strum(to_string = "login refused")]
     LoginRefused,
+    #[strum(to_string = "client denied")]
     Denied,
+    #[strum(to_string = "broker refused login")]
     BrokerRefusedLogin,
+    #[strum(to_string = "reconnect loop")]
     ReconnectLoop,
+    #[strum(to_string = "client id shared")]
     SharedClientId,
+    #[strum(to_string = "login flood")]
     LoginFlood,
+    #[strum(to_string = "broker blocks publishers")]
     Blocked,
+    #[strum(to_string = "messages dropped after detach")]
     DroppedAfterDetach,
+    #[strum(to_string = "client unresponsive")]
     Unresponsive,
+    #[strum(to_string = "stalled connection closed")]
     Evicted,
+    #[strum(to_string = "broker names another address")]
     OtherAddress,
+    #[strum(to_string = "worker's channel closed")]
     JobKept,
+    #[strum(to_string = "sender may miss refusals")]
     MissedRefusal,
+    #[strum(to_string = "memory short")]
     MemoryShort,
+    #[strum(to_string = "memory near memory.high")]
     MemoryNearHigh,
+    #[strum(to_string = "limits not reloaded")]
     LimitsNotReloaded,
+    #[strum(to_string = "state not saved")]
     StateNotSaved,
+    #[strum(to_string = "certificates not reloaded")]
     CertificatesNotReloaded,
+    #[strum(to_string = "certificate expired")]
     CertificateExpired,
+    #[strum(to_string = "certificate expires soon")]
     CertificateExpiresSoon,
-    /// This broker has not answered in a client's protocol.
-    Mismatch {
-        broker: Box<str>,
-        hint: Box<str>,
-    },
+    /// This broker has not answered in a client's protocol. Snapshots do not keep the fields.
+    #[strum(to_string = "broker handshake failed")]
+    Mismatch { broker: Box<str>, hint: Box<str> },
     /// All clients under a default rate or connection limit come from one IP address.
+    #[strum(to_string = "clients share one address")]
     OneAddress,
-    /// An event of a rate or a connection limit, by its name.
-    Quota(&'static str),
+    #[strum(to_string = "client delayed")]
+    Delayed,
+    #[strum(to_string = "client would be delayed")]
+    WouldDelay,
+    #[strum(to_string = "client held")]
+    Held,
+    #[strum(to_string = "client would be held")]
+    WouldHold,
+    #[strum(to_string = "read-ahead full")]
+    ReadAheadFull,
+    #[strum(to_string = "read-ahead would be full")]
+    ReadAheadWouldFill,
+    #[strum(to_string = "held client closed")]
+    HoldExpired,
+    #[strum(to_string = "connection ended while delayed")]
+    EndedWhileDelayed,
+    #[strum(to_string = "broker limit below rule")]
+    BrokerLimitBelowRule,
+    #[strum(to_string = "broker refused permitted message")]
+    BrokerRefusedMessage,
+    #[strum(to_string = "broker cut permitted message")]
+    BrokerCutMessage,
+    #[strum(to_string = "broker unreachable")]
+    BrokerUnreachable,
+    #[strum(to_string = "port closed")]
+    PortClosed,
+    #[strum(to_string = "shutdown requested")]
+    ShutdownRequested,
+    #[strum(to_string = "limits differ")]
+    LimitsDiffer,
+    #[strum(to_string = "dry run")]
+    DryRun,
+    /// A problem of another version of sizegate, by its name.
+    #[strum(default, transparent)]
+    Other(String),
 }
 
 impl ProblemKind {
-    /// Its name in `top` and in snapshots, and the message of its log line if it has one.
-    pub(crate) fn name(&self) -> &'static str {
-        match self {
-            Self::ClientRejected => "client rejected",
-            Self::UnknownForwarded => "unknown protocol forwarded",
-            Self::UncheckedWebSocket => "WebSocket not checked",
-            Self::Malformed => "malformed data received",
-            Self::ControlOversize => "control packet too large",
-            Self::Ceiling => "ceiling exceeded",
-            Self::Tls => "TLS failed",
-            Self::LoginRefused => "login refused",
-            Self::Denied => "client denied",
-            Self::BrokerRefusedLogin => "broker refused login",
-            Self::ReconnectLoop => "reconnect loop",
-            Self::SharedClientId => "client id shared",
-            Self::LoginFlood => "login flood",
-            Self::Blocked => "broker blocks publishers",
-            Self::DroppedAfterDetach => "messages dropped after detach",
-            Self::Unresponsive => "client unresponsive",
-            Self::Evicted => "stalled connection closed",
-            Self::OtherAddress => "broker names another address",
-            Self::JobKept => "worker's channel closed",
-            Self::MissedRefusal => "sender may miss refusals",
-            Self::MemoryShort => "memory short",
-            Self::MemoryNearHigh => "memory near memory.high",
-            Self::LimitsNotReloaded => "limits not reloaded",
-            Self::StateNotSaved => "state not saved",
-            Self::CertificatesNotReloaded => "certificates not reloaded",
-            Self::CertificateExpired => "certificate expired",
-            Self::CertificateExpiresSoon => "certificate expires soon",
-            Self::Mismatch { .. } => "broker handshake failed",
-            Self::OneAddress => "clients share one address",
-            Self::Quota(name) => name,
-        }
+    pub(crate) fn name(&self) -> &str {
+        self.as_ref()
     }
 }
 
-impl fmt::Display for ProblemKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
+impl Default for ProblemKind {
+    fn default() -> Self {
+        Self::Other(String::new())
+    }
+}
+
+impl From<String> for ProblemKind {
+    fn from(name: String) -> Self {
+        name.as_str().into()
+    }
+}
+
+impl From<ProblemKind> for String {
+    fn from(kind: ProblemKind) -> Self {
+        kind.to_string()
+    }
+}
+
+#[cfg(test)]
+#[test]
+fn a_kind_is_read_back_from_its_name_also_if_it_is_unknown() {
+    let unknown = ProblemKind::Other("of a later version".to_owned());
+    for (kind, name) in [
+        (ProblemKind::Held, "client held"),
+        (unknown, "of a later version"),
+    ] {
+        let json = serde_json::to_value(&kind).unwrap();
+        assert_eq!((json.as_str(), kind.name()), (Some(name), name));
+        assert_eq!(serde_json::from_value::<ProblemKind>(json).unwrap(), kind);
     }
 }

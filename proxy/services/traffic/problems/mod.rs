@@ -32,7 +32,6 @@ pub(crate) struct ProblemList(Mutex<Vec<ListedProblem>>);
 
 #[derive(Debug)]
 struct ListedProblem {
-    kind: ProblemKind,
     report: ProblemReport,
     /// When it last happened.
     at: Instant,
@@ -47,9 +46,8 @@ struct ListedProblem {
 }
 
 impl ListedProblem {
-    fn new(kind: ProblemKind, report: ProblemReport) -> Self {
+    fn new(report: ProblemReport) -> Self {
         Self {
-            kind,
             report,
             at: Instant::now(),
             logged_at: None,
@@ -78,7 +76,7 @@ impl ListedProblem {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct ProblemReport {
     /// The message of its log line, such as `client rejected`.
-    pub(crate) kind: String,
+    pub(crate) kind: ProblemKind,
     /// The user, or else the client id, of a client that the broker has accepted.
     pub(crate) client: Option<String>,
     /// The client id, if the problem concerns only one client of that user.
@@ -170,16 +168,16 @@ impl fmt::Display for Outdated {
 
 impl ProblemReport {
     /// A current problem without a client.
-    pub(crate) fn new(kind: &str, text: &str) -> Self {
+    pub(crate) fn new(kind: ProblemKind, text: &str) -> Self {
         Self {
-            kind: kind.to_owned(),
+            kind,
             text: bounded(text).into_owned(),
             count: 1,
             ..Self::default()
         }
     }
 
-    fn of_client(kind: &ProblemKind, fields: &ConnectionFields<'_>, text: &str) -> Self {
+    fn of_client(kind: ProblemKind, fields: &ConnectionFields<'_>, text: &str) -> Self {
         let [vhost, user, _, id, _] =
             names(fields).map(|name| name.filter(|name| !name.is_empty()));
         let second_name = id
@@ -194,7 +192,7 @@ impl ProblemReport {
             vhost: vhost.map(Into::into),
             claimed_client: claimed_client(fields).map(Into::into),
             peer: Some(fields.peer.ip()),
-            ..Self::new(kind.name(), text)
+            ..Self::new(kind, text)
         }
     }
 
@@ -204,7 +202,7 @@ impl ProblemReport {
         fields: &ConnectionFields<'_>,
         rule: &RuleLabel,
     ) -> Self {
-        let mut problem = Self::of_client(kind, fields, rule);
+        let mut problem = Self::of_client(kind.clone(), fields, rule);
         let claimed_name = claimed_name(fields);
         // The logins from one IP address share a problem, which keeps only the latest claim.
         if !fields.is_accepted && fields.identity.user.is_none() {
@@ -217,10 +215,6 @@ impl ProblemReport {
             rule: Some(rule.retyped(without_signatures)),
             ..problem
         }
-    }
-
-    pub(crate) fn is(&self, kind: &ProblemKind) -> bool {
-        self.kind == kind.name()
     }
 
     /// Whether it concerns the configuration, and so does not pass by itself.
@@ -242,7 +236,7 @@ impl ProblemReport {
     }
 
     fn is_denial(&self) -> bool {
-        self.is(&ProblemKind::Denied)
+        self.kind == ProblemKind::Denied
     }
 }
 
@@ -250,18 +244,16 @@ impl ProblemList {
     /// Records a problem of a client. Problems with the same kind, client, vhost and text are counted together.
     #[cold]
     pub(crate) fn add(&self, kind: ProblemKind, fields: &ConnectionFields<'_>, text: &str) {
-        let problem = ProblemReport::of_client(&kind, fields, text);
-        self.count(kind, problem);
+        self.count(ProblemReport::of_client(kind, fields, text));
     }
 
     /// Records a problem from [`ProblemReport::of_rule`]. With the `backlog` of a delay, it follows the bytes that wait.
     pub(crate) fn add_restraint(
         &self,
-        kind: ProblemKind,
         report: &ProblemReport,
         backlog: Option<&Weak<AtomicUsize>>,
     ) {
-        self.count(kind, report.clone());
+        self.count(report.clone());
         let Some(backlog) = backlog else {
             return;
         };
@@ -290,7 +282,7 @@ impl ProblemList {
             ..*fields
         };
         let report = ProblemReport::of_rule(kind, &login, rule);
-        let is_due = self.count(kind.clone(), report.clone());
+        let is_due = self.count(report.clone());
 
         let mut list = lock(&self.0);
         let Some(known) = list.iter_mut().find(|known| known.report.is_like(&report)) else {
@@ -315,9 +307,9 @@ impl ProblemList {
 
         let problem = ProblemReport {
             claimed_name,
-            ..ProblemReport::of_client(&BrokerRefusedLogin, fields, &text)
+            ..ProblemReport::of_client(BrokerRefusedLogin, fields, &text)
         };
-        self.count(BrokerRefusedLogin, problem)
+        self.count(problem)
     }
 
     /// Records the connections of a login loop. Its text has the id and the addresses, so that each view shows them.
@@ -354,7 +346,7 @@ impl ProblemList {
             peers,
             count: found.connections,
             sole_id: None,
-            ..ProblemReport::of_client(&kind, fields, &text)
+            ..ProblemReport::of_client(kind.clone(), fields, &text)
         };
         if kind == ProblemKind::LoginFlood {
             // The address is to blame, and not the fleet whose user it has.
@@ -363,7 +355,7 @@ impl ProblemList {
         } else {
             problem.client_id = Some(id.into_owned());
         }
-        self.count(kind, problem);
+        self.count(problem);
     }
 
     /// Records messages that have arrived on a channel or link that sizegate had closed.
@@ -375,18 +367,18 @@ impl ProblemList {
     ) {
         let problem = ProblemReport {
             count: messages,
-            ..ProblemReport::of_client(&DroppedAfterDetach, fields, address.unwrap_or_default())
+            ..ProblemReport::of_client(DroppedAfterDetach, fields, address.unwrap_or_default())
         };
-        self.count(DroppedAfterDetach, problem);
+        self.count(problem);
     }
 
     /// Counts a blocked connection until [`Self::remove_blocked`] gets the text of the returned problem.
     pub(crate) fn add_blocked(&self, reason: &str) -> ProblemReport {
-        let new = ProblemReport::new(Blocked.name(), reason);
+        let new = ProblemReport::new(Blocked, reason);
         let mut list = self.current();
 
         // With too many reasons, the last one stands for all further ones.
-        let blocks = list.iter_mut().filter(|known| known.kind == Blocked);
+        let blocks = list.iter_mut().filter(|known| known.report.kind == Blocked);
         for (number, known) in (1..).zip(blocks) {
             if known.report.text == new.text || number == MAX_OF_KIND {
                 known.report.count += 1;
@@ -394,13 +386,13 @@ impl ProblemList {
             }
         }
 
-        list.push(ListedProblem::new(Blocked, new.clone()));
+        list.push(ListedProblem::new(new.clone()));
         new
     }
 
     pub(crate) fn remove_blocked(&self, text: &str) {
         lock(&self.0).retain_mut(|known| {
-            if known.kind == Blocked && known.report.text == text {
+            if known.report.kind == Blocked && known.report.text == text {
                 known.report.count -= 1;
             }
             known.report.count > 0
@@ -409,9 +401,8 @@ impl ProblemList {
 
     /// Returns whether a warning is due. A problem inherits that from the one that it pushes out, so ever new names
     /// do not fill the log either.
-    fn count(&self, kind: ProblemKind, mut report: ProblemReport) -> bool {
+    fn count(&self, mut report: ProblemReport) -> bool {
         let mut list = self.current();
-        let is_of_kind = |known: &ListedProblem| known.report.is(&kind);
         let mut problem = match list.iter().position(|known| known.report.is_like(&report)) {
             Some(at) => {
                 let earlier = list.remove(at);
@@ -428,18 +419,18 @@ impl ProblemList {
                 let others = ids.filter(|id| Some(id) != report.claimed_client.as_ref());
                 report.earlier_clients = others.take(MAX_OF_KIND).collect();
                 ListedProblem {
-                    kind,
                     report,
                     at: Instant::now(),
                     ..earlier
                 }
             }
             None => {
+                let is_of_kind = |known: &ListedProblem| known.report.kind == report.kind;
                 let is_full = list.iter().filter(|known| is_of_kind(known)).count() >= MAX_OF_KIND;
                 let oldest = list.iter().position(is_of_kind).filter(|_| is_full);
                 ListedProblem {
                     logged_at: oldest.and_then(|at| list.remove(at).logged_at),
-                    ..ListedProblem::new(kind, report)
+                    ..ListedProblem::new(report)
                 }
             }
         };
@@ -453,10 +444,10 @@ impl ProblemList {
     pub(crate) fn replace(&self, kind: &ProblemKind, errors: impl Iterator<Item = String>) {
         let errors: Vec<_> = errors.take(MAX_OF_KIND).collect();
         let mut list = self.current();
-        list.retain(|known| known.kind != *kind);
+        list.retain(|known| known.report.kind != *kind);
         for error in errors.iter().rev() {
-            let report = ProblemReport::new(kind.name(), error);
-            list.push(ListedProblem::new(kind.clone(), report));
+            let report = ProblemReport::new(kind.clone(), error);
+            list.push(ListedProblem::new(report));
         }
     }
 
@@ -476,15 +467,6 @@ impl ProblemList {
 
         problems.sort_by_key(|it| it.peer.is_some());
         problems
-    }
-
-    /// Each problem with its kind, the newest first.
-    pub(crate) fn with_kinds(&self) -> Vec<(ProblemKind, ProblemReport)> {
-        self.current()
-            .iter()
-            .rev()
-            .map(|it| (it.kind.clone(), it.report.clone()))
-            .collect()
     }
 
     fn current(&self) -> MutexGuard<'_, Vec<ListedProblem>> {

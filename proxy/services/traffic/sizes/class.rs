@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
 
-use policy::{AddressSyntax, Direction, HiddenNames, VerdictKind};
+use policy::{AddressSyntax, Direction, KindSet, SelectorKind, VerdictKind};
 use tokio::time::Instant;
 
 use super::shape::{shape, words};
@@ -29,8 +29,10 @@ pub(crate) struct SizeClass {
     pub(crate) first_reloads: u32,
     /// The highest limit that the broker has named to its clients; none unless it has named one to each.
     pub(crate) broker_limit: Option<u64>,
-    /// The names in which its messages may differ from the largest.
-    pub(crate) hidden: HiddenNames,
+    /// The kinds of names that all its messages have in common with the largest.
+    pub(crate) known: KindSet,
+    /// Whether rules may have seen any of its clients under further names.
+    pub(crate) has_aliases: bool,
     /// The beginning of all addresses, if there are several.
     pub(crate) prefix: Option<String>,
     pub(crate) has_several_shapes: bool,
@@ -146,7 +148,8 @@ impl SizeClass {
             routes: Vec::from_iter(note.route.clone()),
             first_reloads: note.reloads,
             broker_limit: note.broker_limit,
-            hidden: note.hidden_names(),
+            known: note.known(),
+            has_aliases: note.has_aliases(),
             prefix: None,
             has_several_shapes: false,
             has_several_users: false,
@@ -174,17 +177,12 @@ impl SizeClass {
 
         self.has_several_users |=
             other.has_several_users || self.largest.user() != other.largest.user();
-        let (own, theirs) = (&self.largest, &other.largest);
-        self.hidden = self.hidden.or(other.hidden).or(HiddenNames {
-            vhost: own.client.vhost != theirs.client.vhost,
-            user: own.client.user != theirs.client.user,
-            client: own.client_id() != theirs.client_id(),
-            peer: own.peer != theirs.peer,
-            aliases: false,
-        });
+        self.known = self.known & other.known & self.largest.kinds_like(&other.largest);
+        self.has_aliases |= other.has_aliases;
 
         self.add_routes(&other.routes);
-        let is_one_client = !self.hidden.user && !self.hidden.client && self.routes.len() <= 1;
+        let names = KindSet::of(&[SelectorKind::User, SelectorKind::Client]);
+        let is_one_client = self.known.has_all(names) && self.routes.len() <= 1;
         self.broker_limit = match self.broker_limit.zip(other.broker_limit) {
             // The broker may have been changed.
             _ if is_one_client && other.last_seen > self.last_seen => other.broker_limit,

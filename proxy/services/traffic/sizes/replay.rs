@@ -55,8 +55,9 @@ impl Judge {
         // A rule that has matched something that the note lacks still matches it.
         let applied = &note.rule;
         let lacks_address = note.lacks_address() && applied.has_address();
-        if (lacks_address || !note.is_verified) && applied.rank() > found.rule.rank() {
-            // The subject of a token is not noted. Its rule can only lower the limit.
+        let lacks_alias = note.aliases.is_none() && !note.is_verified;
+        if (lacks_address || lacks_alias) && applied.rank() > found.rule.rank() {
+            // The rule for an alias can only lower the limit.
             let is_lower = |rule: &Limit| rule.size.0 > 0 && found.allows(rule.size.0);
             if let Some(rule) = self
                 .rule_like(applied.name())

@@ -8,7 +8,7 @@ use policy::{MARK, RuleLabel, Selector};
 
 use super::{Attention, RowIndex, Severity};
 use crate::services::telemetry::Restraint;
-use crate::services::traffic::{MAX_OF_KIND, ProblemReport};
+use crate::services::traffic::{MAX_OF_KIND, ProblemKind, ProblemReport};
 use crate::settings::cli::counted;
 use crate::tools::report::Report;
 use crate::tools::report::links::linked;
@@ -29,7 +29,7 @@ impl<'a> Matter<'a> {
         let is_restraint = Restraint::problem_kinds().any(|kind| kind == problem.kind);
         match &problem.rule {
             Some(rule) if is_restraint => Self::Rule(rule),
-            _ => Self::Kind(&problem.kind),
+            _ => Self::Kind(problem.kind.name()),
         }
     }
 }
@@ -81,7 +81,7 @@ fn finding(
         },
         recency: most_current.recency,
         outdated: most_current.outdated,
-        summary: latest.kind.clone(),
+        summary: latest.kind.to_string(),
         detail: latest.text.clone(),
         age_seconds: Some(latest.age_seconds),
         ..Attention::default()
@@ -111,7 +111,9 @@ fn finding(
     }
 
     // A login that was held and then closed has two problems, but was held only once.
-    let of_summary = problems.iter().filter(|it| it.kind == finding.summary);
+    let of_summary = problems
+        .iter()
+        .filter(|it| it.kind.name() == finding.summary);
     finding.count = of_summary.map(|it| it.count).fold(0, u64::saturating_add);
     finding.problems = indexes;
     Some(finding)
@@ -212,10 +214,12 @@ fn name(problem: &ProblemReport, accepted: &BTreeSet<&str>) -> Option<String> {
 
 /// Describes a finding about a rule by its first kind of problem, and lists the others.
 fn describe_rule(finding: &mut Attention, rule: &RuleLabel, problems: &[&ProblemReport]) {
-    let has_happened = |kind: &&str| problems.iter().any(|problem| problem.kind == *kind);
-    let mut kinds = Restraint::problem_kinds().filter(has_happened);
+    let has_happened = |kind: &ProblemKind| problems.iter().any(|problem| problem.kind == *kind);
+    let mut kinds = Restraint::problem_kinds()
+        .filter(has_happened)
+        .map(String::from);
     if let Some(first) = kinds.next() {
-        first.clone_into(&mut finding.summary);
+        finding.summary = first;
     }
 
     // A single problem has more to say, such as the burst that a dry run proposes.
@@ -239,7 +243,9 @@ fn describe_rule(finding: &mut Attention, rule: &RuleLabel, problems: &[&Problem
             .any(|it| matches!(it, Selector::Client(_)));
         finding.name = selectors.to_owned();
         // A dry run may have counted the same clients before.
-        let denials = problems.iter().filter(|it| it.kind == finding.summary);
+        let denials = problems
+            .iter()
+            .filter(|it| it.kind.name() == finding.summary);
         let clients = denied_clients(&Vec::from_iter(denials.copied()));
         if let Some(clients) = clients {
             finding.who = Some(format!("{selectors} ({clients})"));

@@ -510,7 +510,7 @@ async fn a_problem_that_is_not_repeated_while_it_lasts_does_not_end_by_its_age()
 
     let ended = || {
         let problems = site.report().problems.into_iter();
-        Vec::from_iter(problems.filter_map(|it| it.outdated.and(Some(it.kind))))
+        Vec::from_iter(problems.filter_map(|it| it.outdated.and(Some(it.kind.to_string()))))
     };
     assert_eq!(ended(), [""; 0]);
     drop(backlog);

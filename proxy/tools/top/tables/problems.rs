@@ -88,7 +88,11 @@ pub(crate) fn problems<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     });
 
     let mut kinds = Vec::new();
-    for kind in kept.clone().map(|problem| &*problem.kind).chain(oversized) {
+    for kind in kept
+        .clone()
+        .map(|problem| problem.kind.name())
+        .chain(oversized)
+    {
         if !kinds.contains(&kind) {
             kinds.push(kind);
         }
@@ -104,7 +108,7 @@ pub(crate) fn problems<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     let rows = kept.map(|problem| {
         let mut cells = vec![
             (CLIENT, client_names(scope, problem)),
-            (PROBLEM, problem.kind.clone()),
+            (PROBLEM, problem.kind.to_string()),
             (DETAIL, problem_detail(problem)),
             (COUNT, count(problem.count)),
             (AGO, age(problem.age_seconds)),
@@ -117,7 +121,7 @@ pub(crate) fn problems<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             .peer
             .filter(|_| problem.client.is_none() && problem.peer_count.is_none());
         let key = (
-            &problem.kind,
+            problem.kind.name(),
             &problem.client,
             peer,
             &problem.vhost,
