@@ -1,16 +1,16 @@
 //! Real brokers with or without a limit of their own, and a publisher for each.
 
-use std::fs;
 use std::io::{BufReader, Read, Write};
-use std::net::{Ipv4Addr, SocketAddr, TcpStream};
-use std::path::Path;
+use std::net::{SocketAddr, TcpStream};
 use std::process::Command;
 
+use support::brokers::{Mosquitto, OtherBroker, RabbitMq, Release};
+use support::free_port;
 use wire::amqp10::{self, DELIVERY_ID, DISPOSITION, FLOW, Link};
 use wire::amqp091::{self, Frame};
 use wire::mqtt::{Connect, Version::V311, sized_publish};
 
-use crate::proxies::Proxy;
+use crate::usage::Usage;
 
 /// A broker. RabbitMQ's clients use AMQP 0-9-1, and those of Artemis use AMQP 1.0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,17 +21,13 @@ pub(crate) enum Broker {
 }
 
 impl Broker {
-    /// Starts the broker with a line of configuration. Also returns RabbitMQ's name service.
-    pub(crate) fn start(self, setting: &str) -> (Proxy, Option<Proxy>) {
-        let command = match self {
-            Self::Mosquitto => mosquitto,
-            Self::Artemis => artemis,
-            Self::RabbitMq => return start_rabbitmq("3", setting),
-        };
-        let broker = Proxy::spawn_on(Ipv4Addr::LOCALHOST, |folder, address| {
-            command(folder, address, setting)
-        });
-        (broker, None)
+    /// Starts the broker with a line of configuration.
+    pub(crate) fn start(self, setting: &str) -> RunningBroker {
+        match self {
+            Self::Mosquitto => RunningBroker::Mosquitto(mosquitto(setting)),
+            Self::RabbitMq => start_rabbitmq(Release::V3, setting),
+            Self::Artemis => RunningBroker::Artemis(OtherBroker::artemis(setting)),
+        }
     }
 
     /// A client that is ready to publish.
@@ -72,6 +68,31 @@ impl Broker {
                 amqp10::delivery(link(address), 0, false, &amqp10::message(size), FRAME_MAX)
             }
         }
+    }
+}
+
+/// A broker that runs until it is dropped.
+pub(crate) enum RunningBroker {
+    Mosquitto(Mosquitto),
+    RabbitMq(RabbitMq),
+    Artemis(OtherBroker),
+}
+
+impl RunningBroker {
+    pub(crate) fn address(&self) -> SocketAddr {
+        match self {
+            Self::Mosquitto(broker) => broker.address,
+            Self::RabbitMq(broker) => broker.address,
+            Self::Artemis(broker) => broker.address,
+        }
+    }
+
+    pub(crate) fn usage(&self) -> Usage {
+        Usage::of(match self {
+            Self::Mosquitto(broker) => broker.pid(),
+            Self::RabbitMq(broker) => broker.pid(),
+            Self::Artemis(broker) => broker.pid(),
+        })
     }
 }
 
@@ -148,13 +169,9 @@ impl Publisher {
     }
 }
 
-/// Starts RabbitMQ 3 or 4, and returns it with its name service.
-pub(crate) fn start_rabbitmq(release: &str, setting: &str) -> (Proxy, Option<Proxy>) {
-    let names = Proxy::spawn_on(Ipv4Addr::LOCALHOST, |_, address| epmd(address));
-    let broker = Proxy::spawn_on(Ipv4Addr::LOCALHOST, |folder, address| {
-        rabbitmq(release, folder, address, setting, names.address)
-    });
-    (broker, Some(names))
+/// Starts RabbitMQ 3 or 4 with these lines of configuration.
+pub(crate) fn start_rabbitmq(release: Release, setting: &str) -> RunningBroker {
+    RunningBroker::RabbitMq(RabbitMq::start_plain(release, &format!("{setting}\n")))
 }
 
 /// Logs in, and opens a channel with confirms.
@@ -175,54 +192,15 @@ fn link(address: &'static str) -> Link {
     Link { handle: 0, address }
 }
 
-/// Artemis comes from `tests/steps/tools`.
-fn artemis(folder: &Path, address: SocketAddr, setting: &str) -> Command {
-    let mut command = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../clients/java/run"));
-    command.arg("Artemis").arg(folder).arg(setting);
-    command.arg(format!("tcp://{address}"));
-    command
-}
-
-fn epmd(address: SocketAddr) -> Command {
-    let mut command = Command::new("/usr/bin/epmd");
-    let port = address.port().to_string();
-    command.args(["-address", "127.0.0.1", "-port", &port]);
-    command
-}
-
-fn mosquitto(folder: &Path, address: SocketAddr, setting: &str) -> Command {
-    let (file, port) = (folder.join("mosquitto.conf"), address.port());
-    let text =
+fn mosquitto(setting: &str) -> Mosquitto {
+    let port = free_port();
+    let lines =
         format!("listener {port} 127.0.0.1\nallow_anonymous true\nlog_dest none\n{setting}\n");
-    fs::write(&file, text).unwrap();
     let mut command = Command::new("/usr/sbin/mosquitto");
-    command.arg("-c").arg(file);
     // Otherwise it depends on chance whether glibc returns each large message to the system.
-    command.envs(
-        ["MALLOC_MMAP_THRESHOLD_", "MALLOC_TRIM_THRESHOLD_"]
-            .into_iter()
-            .zip(["4194304", "134217728"]),
-    );
-    command
-}
-
-fn rabbitmq(
-    release: &str,
-    folder: &Path,
-    address: SocketAddr,
-    setting: &str,
-    names: SocketAddr,
-) -> Command {
-    let text = format!("listeners.tcp.default = {address}\n{setting}\n");
-    fs::write(folder.join("rabbitmq.conf"), text).unwrap();
-    let mut command = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../support/rabbitmq"));
-    command
-        .arg(release)
-        .arg(folder)
-        .arg(names.port().to_string());
-    // One node runs at a time, so it keeps RabbitMQ's default port for other nodes.
-    command.args(["25672", "rabbitmq-server"]);
-    command
+    command.env("MALLOC_MMAP_THRESHOLD_", "4194304");
+    command.env("MALLOC_TRIM_THRESHOLD_", "134217728");
+    Mosquitto::start_by(command, port, &lines)
 }
 
 /// The default of RabbitMQ and of Artemis.

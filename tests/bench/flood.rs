@@ -59,25 +59,20 @@ pub(crate) fn print() {
 fn measure(kind: Broker, limit: Limit) -> [f64; 4] {
     // Two addresses, because sizegate closes a channel on which the same refused message is repeated.
     let mut large = ["a", "b"].map(|address| kind.message(address, 100_000_000));
-    let (broker, _names) = kind.start(match limit {
+    let broker = kind.start(match limit {
         Limit::Own(setting) => setting,
         Limit::None | Limit::Sizegate => "",
     });
     let proxy =
-        matches!(limit, Limit::Sizegate).then(|| Proxy::start("sizegate", broker.address, false));
-    let address = proxy.as_ref().unwrap_or(&broker).address;
+        matches!(limit, Limit::Sizegate).then(|| Proxy::start("sizegate", broker.address(), false));
+    let address = proxy.as_ref().map_or(broker.address(), |it| it.address);
     let (mut sent, mut cut, mut waits) = (0.0, 0.0, Vec::new());
     let (mut other, mut small) = (kind.connect(address, "other"), kind.message("small", 64));
     for _ in 0..WARM_UP {
         assert!(other.publish(&mut small), "the broker is not ready");
     }
-    let cpu = || {
-        proxy
-            .iter()
-            .chain([&broker])
-            .map(Proxy::cpu)
-            .sum::<Duration>()
-    };
+    let usage = broker.usage();
+    let cpu = || proxy.as_ref().map_or(Duration::ZERO, Proxy::cpu) + usage.cpu();
     let before = cpu();
     let end = Instant::now() + SPAN;
     std::thread::scope(|scope| {
@@ -101,7 +96,7 @@ fn measure(kind: Broker, limit: Limit) -> [f64; 4] {
     });
     waits.sort_unstable();
     [
-        broker.peak_memory() / f64::from(1 << 20),
+        usage.peak_memory() / f64::from(1 << 20),
         (cpu() - before).as_secs_f64() * 1e3 / sent,
         waits[waits.len() * 99 / 100].as_secs_f64() * 1e3,
         100.0 * cut / sent,

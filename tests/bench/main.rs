@@ -42,6 +42,7 @@ mod table;
 mod tls;
 mod traffic;
 mod turns;
+mod usage;
 
 fn main() {
     let words: Vec<String> = std::env::args().skip(1).collect();

@@ -27,14 +27,14 @@ pub(crate) fn print() {
         ("mosquitto", Broker::Mosquitto, "set_tcp_nodelay true"),
         ("RabbitMQ", Broker::RabbitMq, ""),
     ] {
-        let (broker, _names) = kind.start(setting);
-        let proxy = Proxy::start("sizegate", broker.address, false);
-        kind.connect(broker.address, "").declare("bench");
+        let broker = kind.start(setting);
+        let proxy = Proxy::start("sizegate", broker.address(), false);
+        kind.connect(broker.address(), "").declare("bench");
         for (title, clients, size, count) in LOADS {
             let batch = kind.message("bench", size).repeat(count as usize);
             let round = |_| {
-                [&broker, &proxy]
-                    .map(|to| rate(kind, to.address, clients, &batch, count))
+                [broker.address(), proxy.address]
+                    .map(|to| rate(kind, to, clients, &batch, count))
                     .into()
             };
             // The first round warms the broker up.

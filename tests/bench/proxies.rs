@@ -15,6 +15,7 @@ use rustls::{ClientConfig, RootCertStore};
 use tempfile::TempDir;
 
 use crate::tls;
+use crate::usage::Usage;
 
 /// The names of the proxies.
 pub(crate) const NAMES: [&str; 4] = ["sizegate", "HAProxy", "HAProxy, splicing", "nginx"];
@@ -98,32 +99,12 @@ impl Proxy {
 
     /// The processor time that the proxy has used.
     pub(crate) fn cpu(&self) -> Duration {
-        let tasks = fs::read_dir(format!("/proc/{}/task", self.child.id())).unwrap();
-        let nanos = tasks.map(|task| {
-            let text = fs::read_to_string(task.unwrap().path().join("schedstat")).unwrap();
-            text.split(' ').next().unwrap().parse::<u64>().unwrap()
-        });
-        Duration::from_nanos(nanos.sum())
+        Usage::of(self.child.id()).cpu()
     }
 
     /// The resident memory of the proxy in bytes, without shared pages.
     pub(crate) fn memory(&self) -> f64 {
-        self.bytes("smaps_rollup", "Pss:")
-    }
-
-    /// The most resident memory so far, in bytes.
-    pub(crate) fn peak_memory(&self) -> f64 {
-        self.bytes("status", "VmHWM:")
-    }
-
-    fn bytes(&self, file: &str, key: &str) -> f64 {
-        let text = fs::read_to_string(format!("/proc/{}/{file}", self.child.id())).unwrap();
-        let line = text
-            .lines()
-            .find_map(|line| line.strip_prefix(key))
-            .unwrap();
-        let kib: f64 = line.trim_end_matches("kB").trim().parse().unwrap();
-        kib * 1024.0
+        Usage::of(self.child.id()).memory()
     }
 }
 

@@ -1,6 +1,6 @@
 //! The keys and the ends of TLS.
 //!
-//! All use P-256 and X25519, because sizegate and its peers would otherwise choose different exchanges.
+//! All use TLS 1.3 with P-256 and X25519, because sizegate and its peers would otherwise choose different exchanges.
 
 use std::sync::Arc;
 
@@ -16,10 +16,13 @@ pub(crate) fn key() -> KeyPair {
 }
 
 pub(crate) fn provider() -> CryptoProvider {
-    CryptoProvider {
-        kx_groups: vec![kx_group::X25519],
-        ..default_provider()
-    }
+    let mut provider = default_provider();
+    provider.kx_groups = vec![kx_group::X25519];
+    // The support crate enables TLS 1.2 in rustls, which would enlarge each ClientHello.
+    provider
+        .cipher_suites
+        .retain(|suite| suite.tls13().is_some());
+    provider
 }
 
 /// A client that trusts `roots`, and presents its own certificate.

@@ -1,7 +1,8 @@
-//! Shared parts of the tests of the program.
+//! Shared parts of the tests and the benchmarks of the program.
 //!
 //! [`Sidecar`] is the program as a process of its own. [`FakeBroker`] and [`Peer`] are its two sides.
 //! [`mqtt`], [`amqp10`], [`amqp091`] and [`websocket`] write packets and frames without code of the product.
+//! [`brokers`] starts real brokers.
 //! No wait is without a deadline.
 
 #![allow(
@@ -16,9 +17,11 @@
     reason = "only the tests use this crate"
 )]
 
+pub mod brokers;
 mod certificates;
 mod conversation;
 pub mod generate;
+mod installed;
 pub mod large_frames;
 pub mod manual;
 mod peer;
@@ -33,6 +36,7 @@ pub use conversation::{
     Conversation, From, LINK, PROTOCOLS, amqp10_client, amqp091_client, expect_quiet, greeting,
     greeting_as, message,
 };
+pub use installed::{JAVA, installed};
 pub use peer::{FakeBroker, Peer, free_port, pass};
 pub use sidecar::{Metrics, Sidecar, field, program};
 pub use wire::{amqp10, amqp091, mqtt, websocket};

@@ -94,7 +94,7 @@ fn rabbitmq_accepts_external_with_an_issued_certificate() {
          ssl_options.versions.1 = tlsv1.2\nauth_mechanisms.1 = EXTERNAL\n\
          ssl_cert_login_from = common_name\nload_definitions = {at}users.json\n"
     );
-    let _broker = RabbitMq::start_with(Release::V4, None, &["rabbitmq_auth_mechanism_ssl"], &lines);
+    let _broker = RabbitMq::start_with(Release::V4, &["rabbitmq_auth_mechanism_ssl"], &lines);
     expect_own_rights(&certificates, "amqp", port);
 }
 

@@ -142,7 +142,7 @@ fn paho_is_told_no_success_for_a_message_that_it_repeats_after_a_break() {
 fn paho_goes_on_at_rabbitmq_after_a_break_in_a_refused_message_of_qos_2() {
     let port = crate::support::free_port();
     let lines = format!("mqtt.listeners.tcp.1 = 127.0.0.1:{port}\n");
-    let _new = RabbitMq::start_with(Release::V4, None, &["rabbitmq_mqtt"], &lines);
+    let _new = RabbitMq::start_with(Release::V4, &["rabbitmq_mqtt"], &lines);
     for broker in [
         RabbitMq::shared(Release::V3).mqtt,
         ([127, 0, 0, 1], port).into(),

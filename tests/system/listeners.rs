@@ -161,7 +161,7 @@ fn rabbitmq(certificates: &Certificates, configuration: &str, ports: [u16; 2]) -
     // `RabbitMq` has a default listener of its own.
     let lines = configuration.replace("tcp.default", "tcp.example");
     let lines = format!("{lines}load_definitions = {site}\n");
-    let broker = RabbitMq::start_with(Release::V4, None, &["rabbitmq_auth_mechanism_ssl"], &lines);
+    let broker = RabbitMq::start_with(Release::V4, &["rabbitmq_auth_mechanism_ssl"], &lines);
     wait_for_ports(ports);
     broker
 }

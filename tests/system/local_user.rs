@@ -176,7 +176,7 @@ fn remote_clients_log_in_to_rabbitmq_with_a_token_or_a_certificate() {
          loopback_users = none\n"
     );
     let plugins = ["rabbitmq_auth_backend_oauth2", "rabbitmq_mqtt"];
-    let broker = RabbitMq::start_with(Release::V4, None, &plugins, &lines);
+    let broker = RabbitMq::start_with(Release::V4, &plugins, &lines);
     wait_for("MQTT", || TcpStream::connect(("127.0.0.1", mqtts)).ok());
     let start = |port, flags: &[&'static str]| {
         let flags = Vec::from_iter(flags.iter().flat_map(|it| it.split(' ')));

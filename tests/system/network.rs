@@ -44,7 +44,7 @@ fn a_redirect_needs_no_change_to_clients_and_brokers() {
 #[test]
 fn a_broker_receives_the_addresses_of_redirected_clients() {
     let network = Network::new();
-    let broker = RabbitMq::start(Release::V3, Some(&network.broker));
+    let broker = RabbitMq::start_on_another_host(Release::V3, network.broker.command("/bin/sh"));
     let port = broker.mqtt.port();
     let to = format!("PREROUTING -p tcp --dport {port} -j REDIRECT --to-ports 1884");
     network.broker.redirect(&to);

@@ -83,7 +83,7 @@ fn jobs_return_once_beside_a_consumer_that_is_not_cancelled() {
 /// Under an alarm, RabbitMQ stops reading from a connection that publishes. So it never answers that worker's cancel.
 #[test]
 fn a_worker_that_an_alarm_blocks_prevents_neither_the_exit_nor_the_return_of_other_jobs() {
-    let broker = RabbitMq::start(Release::V4, None);
+    let broker = RabbitMq::start(Release::V4);
     let mut sidecar = Sidecar::start(broker.address, &["--drain-timeout=0s", "--linger=3s"]);
     let mut workers = Vec::new();
     let queues = PROTOCOLS.map(|protocol| {
@@ -148,7 +148,7 @@ fn a_single_active_consumer_keeps_the_order_of_its_jobs() {
 #[test]
 fn transacted_workers_cause_no_broker_error() {
     // The log of a shared broker would hold the errors of other tests.
-    let broker = RabbitMq::start(Release::V4, None);
+    let broker = RabbitMq::start(Release::V4);
     // A commit to a quorum queue waits for the disk, so the signal finds most workers within a commit.
     let results = QuorumQueue::declare(&broker, DEFAULT_DELIVERY_LIMIT);
     let result = amqp091::publish(&results.name, b"result", 8_192);

@@ -142,7 +142,7 @@ fn a_rule_above_rabbitmqs_max_message_size_is_a_finding_in_both_protocols() {
     isolated(|| {
         let lines = "max_message_size = 20000\nlisteners.tcp.moved = 127.0.0.1:1884\n\
                      distribution.listener.interface = 127.0.0.1\n";
-        let broker = RabbitMq::start_with(Release::V4, None, &[], lines);
+        let broker = RabbitMq::start_with(Release::V4, &[], lines);
         wait_for("the listener", || TcpStream::connect(UPSTREAM).ok());
         broker.declare("backups");
         let start = |library, limit| {
@@ -185,7 +185,7 @@ fn a_rabbitmq_that_takes_remote_clients_for_local_ones_is_reported_once() {
     isolated(|| {
         let lines =
             "listeners.tcp.moved = 127.0.0.1:1884\ndistribution.listener.interface = 127.0.0.1\n";
-        let _broker = RabbitMq::start_with(Release::V3, None, &[], lines);
+        let _broker = RabbitMq::start_with(Release::V3, &[], lines);
         wait_for("the listener", || TcpStream::connect(UPSTREAM).ok());
         for (flags, is_reported) in [
             ("--listen :5672", true),
@@ -216,7 +216,7 @@ fn a_mixed_site_follows_its_suggestion_without_a_failure_or_a_problem() {
     isolated(|| {
         let lines = "mqtt.listeners.tcp.moved = 127.0.0.1:1884\nmqtt.max_packet_size_authenticated = 262144\n\
                      distribution.listener.interface = 127.0.0.1\n";
-        let broker = RabbitMq::start_with(Release::V4, None, &["rabbitmq_mqtt"], lines);
+        let broker = RabbitMq::start_with(Release::V4, &["rabbitmq_mqtt"], lines);
         wait_for("the listener", || TcpStream::connect(UPSTREAM).ok());
         let add_users = r#"Vhosts = [<<"plant">>, <<"shop">>], All = <<".*">>,
             [rabbit_vhost:add(V, V) || V <- Vhosts],

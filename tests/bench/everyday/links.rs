@@ -113,7 +113,8 @@ fn measure(site: &Site, names: &[&str], size: usize) -> Vec<Vec<Cost>> {
         let play = |round: usize| {
             let mut costs = vec![Cost::default(); ways.len()];
             for column in (0..ways.len()).map(|turn| (round + turn) % ways.len()) {
-                let cpu = || site.broker.cpu() + ways[column].map_or(Duration::ZERO, Proxy::cpu);
+                let cpu =
+                    || site.broker_usage.cpu() + ways[column].map_or(Duration::ZERO, Proxy::cpu);
                 let each = |time: Duration| time.as_secs_f64() * 1e6 / count as f64;
                 let (device, message) = &mut devices[column];
 

@@ -167,7 +167,7 @@ impl<'a> Fleet<'a> {
 
     /// Moves one message of each device, and returns the CPU of the broker and the proxy.
     fn play(&mut self, publisher: &mut Device) -> Duration {
-        let broker_cpu = self.site.broker.cpu();
+        let broker_cpu = self.site.broker_usage.cpu();
         for (start, _) in &self.devices {
             start.send(()).unwrap();
         }
@@ -180,7 +180,7 @@ impl<'a> Fleet<'a> {
         sleep(SETTLING);
         let earlier = self.proxy_cpu;
         self.proxy_cpu = self.proxy.map_or(Duration::ZERO, Proxy::cpu);
-        self.site.broker.cpu() - broker_cpu + self.proxy_cpu - earlier
+        self.site.broker_usage.cpu() - broker_cpu + self.proxy_cpu - earlier
     }
 }
 

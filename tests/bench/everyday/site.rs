@@ -4,16 +4,20 @@ use std::fs;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::Command;
+use std::sync::Arc;
 use std::time::Duration;
 
+use rustls::ClientConfig;
+use support::brokers::Release;
 use tempfile::TempDir;
 
 use super::device::{Device, Protocol};
 use super::websocket::WebSocket;
-use crate::brokers::{Broker, start_rabbitmq};
+use crate::brokers::{Broker, RunningBroker, start_rabbitmq};
 use crate::load::secure;
 use crate::network;
 use crate::proxies::{EARLIER, NAMES, Proxy, certificate, command};
+use crate::usage::Usage;
 
 /// How the devices connect. All but the first kind are behind veth.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,8 +37,10 @@ pub(super) enum Access {
 pub(super) struct Site {
     pub(super) protocol: Protocol,
     pub(super) access: Access,
-    pub(super) broker: Proxy,
-    _names: Option<Proxy>,
+    pub(super) broker: RunningBroker,
+    pub(super) broker_usage: Usage,
+    /// The configuration of devices that use TLS with the broker alone.
+    tls: Option<Arc<ClientConfig>>,
     /// The folder with the broker's own certificate.
     _folder: TempDir,
 }
@@ -45,12 +51,12 @@ impl Site {
         let tls = (access == Access::TlsEverywhere).then(|| certificate(folder.path()));
         let both = folder.path().join("both.pem").display().to_string();
 
-        let (mut broker, _names) = match (protocol, access) {
+        let broker = match (protocol, access) {
             (Protocol::Mqtt, Access::TlsEverywhere) => Broker::Mosquitto.start(&format!(
                 "user root\nlistener {OPEN_PORT}\ncertfile {both}\nkeyfile {both}"
             )),
             (_, Access::TlsEverywhere) => start_rabbitmq(
-                "4",
+                Release::V4,
                 &format!(
                     "listeners.ssl.open = 0.0.0.0:{OPEN_PORT}\nloopback_users = none\n\
                      ssl_options.certfile = {both}\nssl_options.keyfile = {both}"
@@ -61,19 +67,21 @@ impl Site {
             )),
             (Protocol::Mqtt, _) => Broker::Mosquitto.start(&format!("listener {OPEN_PORT}")),
             _ => start_rabbitmq(
-                "4",
+                Release::V4,
                 &format!("listeners.tcp.open = 0.0.0.0:{OPEN_PORT}\nloopback_users = none"),
             ),
         };
-        broker.tls = tls;
         if protocol != Protocol::Mqtt {
-            Broker::RabbitMq.connect(broker.address, "").declare(INBOX);
+            Broker::RabbitMq
+                .connect(broker.address(), "")
+                .declare(INBOX);
         }
         Self {
             protocol,
             access,
+            broker_usage: broker.usage(),
             broker,
-            _names,
+            tls,
             _folder: folder,
         }
     }
@@ -82,7 +90,7 @@ impl Site {
         let is_sizegate = [NAMES[0], EARLIER].contains(&name);
         let upstream = match self.access {
             Access::WebSocket if !is_sizegate => (Ipv4Addr::LOCALHOST, OPEN_PORT).into(),
-            _ => self.broker.address,
+            _ => self.broker.address(),
         };
         let mut tls = None;
         let mut proxy = Proxy::spawn_on(self.host(), |folder, address| {
@@ -111,7 +119,7 @@ impl Site {
         let socket = dial(proxy.map_or((self.host(), OPEN_PORT).into(), |it| it.address));
         let stream = match self.access {
             Access::WebSocket => Box::new(WebSocket::open(socket)),
-            _ => secure(socket, proxy.unwrap_or(&self.broker).tls.as_ref()),
+            _ => secure(socket, proxy.map_or(&self.tls, |it| &it.tls).as_ref()),
         };
         Device::log_in(self.protocol, stream)
     }
@@ -122,7 +130,7 @@ impl Site {
             Protocol::Mqtt => Protocol::Mqtt,
             _ => Protocol::Amqp091,
         };
-        Device::log_in(protocol, Box::new(dial(self.broker.address)))
+        Device::log_in(protocol, Box::new(dial(self.broker.address())))
     }
 
     fn host(&self) -> Ipv4Addr {

@@ -86,7 +86,7 @@ fn send_one_each(devices: &mut [Device], mut due: Instant, sent: &AtomicUsize) -
 
 /// The bytes that the kernel has allocated or reserved for the buffers of sizegate's sockets.
 fn socket_memory(site: &Site, proxy: &Proxy) -> f64 {
-    let (own, broker) = (proxy.address.port(), site.broker.address.port());
+    let (own, broker) = (proxy.address.port(), site.broker.address().port());
     let filter = format!("sport = :{own} or dport = :{broker}");
     let output = Command::new("ss").args(["-Htmn", &filter]).output();
     let text = String::from_utf8(output.unwrap().stdout).unwrap();

@@ -6,8 +6,8 @@ use std::process::{ChildStdin, Command};
 
 use serde_json::{Value, json};
 
-use super::Running;
 use super::program::interpreted;
+use super::{JAVA, Running};
 
 /// A running library.
 #[derive(Debug)]
@@ -104,5 +104,4 @@ impl Driver {
     }
 }
 
-pub const JAVA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/clients/java/run");
 const GO: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/target/test-go/driver");

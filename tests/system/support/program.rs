@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 
-use super::{DEADLINE, wait_for};
+use super::{DEADLINE, installed, wait_for};
 
 /// A running program whose standard output is read line by line.
 #[derive(Debug)]
@@ -156,16 +156,4 @@ pub fn interpreted(program: &str) -> Command {
 /// The Python interpreter with the client libraries.
 pub fn python() -> String {
     installed("SIZEGATE_TEST_PYTHON", "target/test-venv/bin/python")
-}
-
-/// A path from the environment, or the one that `tests/run` creates.
-pub fn installed(variable: &str, default: &str) -> String {
-    let path = std::env::var(variable)
-        .unwrap_or_else(|_| format!("{}/{default}", env!("CARGO_MANIFEST_DIR")));
-    let exists = Path::new(&path).exists();
-    assert!(
-        exists,
-        "{path} is missing: run tests/run, or set {variable}"
-    );
-    path
 }

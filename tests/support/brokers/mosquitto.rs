@@ -1,21 +1,22 @@
 //! mosquitto as a broker.
 
-use std::net::{Ipv4Addr, SocketAddr, TcpStream};
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
 
-use super::{free_port, installed, wait_for};
+use super::Process;
+use crate::{free_port, installed};
 
 /// A running mosquitto. Dropping it kills the process.
 #[derive(Debug)]
 pub struct Mosquitto {
-    program: PathBuf,
-    child: Child,
+    command: Command,
+    process: Process,
     /// The address on which it listens.
     pub address: SocketAddr,
-    folder: TempDir,
+    _folder: TempDir,
 }
 
 impl Mosquitto {
@@ -36,56 +37,44 @@ impl Mosquitto {
             "listener {port} 127.0.0.1\nallow_anonymous true\nmax_queued_messages 0\n\
              queue_qos0_messages true\nlog_dest stderr\n{configuration}\n"
         );
-        Self::launch(program, port, &lines)
+        Self::start_by(quiet(program), port, &lines)
     }
 
     /// Starts it with only this configuration, and waits until it accepts clients on this port.
     pub fn start_exactly(port: u16, lines: &str) -> Self {
-        Self::launch(Self::program(), port, lines)
+        Self::start_by(quiet(Self::program()), port, lines)
     }
 
-    fn launch(program: PathBuf, port: u16, lines: &str) -> Self {
+    /// Like [`Mosquitto::start_exactly`], but the command chooses the program and its environment.
+    pub fn start_by(mut command: Command, port: u16, lines: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        std::fs::write(folder.path().join("mosquitto.conf"), lines).unwrap();
-        let mut broker = Self {
-            child: Self::spawn(&program, &folder),
-            program,
-            address: SocketAddr::from((Ipv4Addr::LOCALHOST, port)),
-            folder,
-        };
-        broker.wait_until_it_accepts();
-        broker
+        let file = folder.path().join("mosquitto.conf");
+        std::fs::write(&file, lines).unwrap();
+        command.arg("-c").arg(file);
+
+        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+        Self {
+            process: Process::start(&mut command, address),
+            command,
+            address,
+            _folder: folder,
+        }
     }
 
     /// Kills it.
     pub fn kill(&mut self) {
-        self.child.kill().unwrap();
-        self.child.wait().unwrap();
+        self.process.0.kill().unwrap();
+        self.process.0.wait().unwrap();
     }
 
     /// Starts it again on the same port.
     pub fn start_again(&mut self) {
-        self.child = Self::spawn(&self.program, &self.folder);
-        self.wait_until_it_accepts();
+        self.process = Process::start(&mut self.command, self.address);
     }
 
-    fn spawn(program: &Path, folder: &TempDir) -> Child {
-        Command::new(program)
-            .arg("-c")
-            .arg(folder.path().join("mosquitto.conf"))
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap()
-    }
-
-    fn wait_until_it_accepts(&mut self) {
-        wait_for("mosquitto accepts connections", || {
-            let status = self.child.try_wait().unwrap();
-            assert_eq!(status, None, "mosquitto ended at its start");
-            TcpStream::connect(self.address).ok()
-        });
+    /// The id of its process.
+    pub fn pid(&self) -> u32 {
+        self.process.0.id()
     }
 
     /// The path of the program.
@@ -99,10 +88,9 @@ impl Mosquitto {
     }
 }
 
-impl Drop for Mosquitto {
-    fn drop(&mut self) {
-        // An error means that the process has already ended.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
+/// The command for a mosquitto whose log is discarded.
+fn quiet(program: PathBuf) -> Command {
+    let mut command = Command::new(program);
+    command.stderr(Stdio::null());
+    command
 }

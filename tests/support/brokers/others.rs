@@ -1,19 +1,19 @@
 //! nats-server and ActiveMQ Classic as MQTT brokers, and Artemis and Qpid Broker-J for AMQP 1.0.
 
-use std::net::{Ipv4Addr, SocketAddr, TcpStream};
-use std::process::Command;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
 
-use super::driver::JAVA;
-use super::{Running, free_port, wait_for};
+use super::Process;
+use crate::{JAVA, free_port, wait_for};
 
 /// A running broker. Dropping it kills the process.
 #[derive(Debug)]
 pub struct OtherBroker {
     /// The address for clients.
     pub address: SocketAddr,
-    _process: Running,
+    process: Process,
     _folder: TempDir,
 }
 
@@ -69,17 +69,20 @@ impl OtherBroker {
         broker
     }
 
+    /// The id of its process.
+    pub fn pid(&self) -> u32 {
+        self.process.0.id()
+    }
+
     fn start(program: &str, arguments: &[&str], folder: TempDir, port: u16) -> Self {
         let mut command = Command::new(program);
         command.args(arguments).current_dir(&folder);
-        let process = Running::start_by(command);
+        command.stderr(Stdio::null());
+
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-        wait_for(&format!("{program} accepts connections"), || {
-            TcpStream::connect(address).ok()
-        });
         Self {
             address,
-            _process: process,
+            process: Process::start(&mut command, address),
             _folder: folder,
         }
     }
