@@ -1,6 +1,8 @@
-//! What the manual of a release has shown still works: its command lines, stored files, metrics and JSON keys.
+//! What the manual of the last release shows still works, and each version of a stored format still opens.
 //!
-//! Each folder holds the fixtures of one release. Change one only together with an upgrade step in the changelog.
+//! `version_0_2_0` lists that release's command lines, metrics, log keys and JSON keys. Change or remove a line only
+//! together with an upgrade step in the changelog. `limits`, `snapshots` and `state` hold the stored files, which
+//! never change.
 
 mod stored_sizes;
 #[cfg(target_os = "linux")]
@@ -13,20 +15,29 @@ use serde_json::Value;
 use crate::generate::Valid;
 use crate::support::mqtt::{Connect, Version, publish, sized_publish};
 use crate::support::{
-    AsClient, Certificates, Conversation, HERE, Peer, Sidecar, amqp10, amqp091, expect_quiet,
-    free_port, greeting, program, wait_for,
+    AsClient, Certificates, Conversation, FakeBroker, HERE, Peer, Sidecar, amqp10, amqp091,
+    expect_quiet, free_port, greeting, program, wait_for,
 };
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/program/released");
 
-/// The lines of a fixture of all releases that have it, without comments.
+/// The folder with the lists of the last release.
+const RELEASE: &str = "version_0_2_0";
+
+/// The lines of a list of the last release, without comments.
 fn lines(file: &str) -> Vec<String> {
-    let releases = fs::read_dir(FOLDER).unwrap().map(|it| it.unwrap().path());
-    let files = releases.map(|it| it.join(file)).filter(|it| it.is_file());
-    let text = String::from_iter(files.map(|it| fs::read_to_string(it).unwrap()));
-    assert!(!text.is_empty(), "no release has {file}");
+    let text = fs::read_to_string(format!("{FOLDER}/{RELEASE}/{file}")).expect(file);
     let lines = text.lines().filter(|line| !line.starts_with('#'));
-    lines.map(str::to_owned).collect()
+    let lines = Vec::from_iter(lines.map(str::to_owned));
+    assert!(!lines.is_empty(), "{file} lists nothing");
+    lines
+}
+
+/// Fails unless the report has each JSON pointer of this list.
+fn expect_keys(report: &Value, file: &str) {
+    for pointer in lines(file) {
+        assert!(report.pointer(&pointer).is_some(), "{pointer}: {report}");
+    }
 }
 
 #[test]
@@ -36,8 +47,7 @@ fn released_command_lines_and_limits_files_are_accepted() {
     for line in lines("command-lines.txt") {
         let words = line.split(' ').map(|word| {
             let word = word.replace("/tls/", &certificates.file(""));
-            let word = word.replace("/released/", &format!("{FOLDER}/"));
-            word.replace("/limits/", &format!("{FOLDER}/commit_cb43c04/"))
+            word.replace("/released/", &format!("{FOLDER}/"))
         });
         let output = program().args(words).arg("--check").output().unwrap();
         assert!(output.status.success(), "{line}: {output:?}");
@@ -46,7 +56,7 @@ fn released_command_lines_and_limits_files_are_accepted() {
 
 #[test]
 fn released_limits_files_give_the_same_verdicts() {
-    for paragraph in include_str!("commit_458c18b/verdicts.txt")
+    for paragraph in include_str!("limits/version-2-verdicts.txt")
         .split("\n\n")
         .skip(1)
     {
@@ -81,8 +91,8 @@ fn released_limits_files_give_the_same_verdicts() {
 }
 
 #[test]
-fn the_limits_file_of_0_1_11_denies_the_same_clients() {
-    let file = format!("{FOLDER}/version_0_1_11/limits");
+fn a_limits_file_of_version_6_denies_the_same_clients() {
+    let file = format!("{FOLDER}/limits/version-6");
     for (client, rule) in [
         ("client:meter7", Some("client:meter7")),
         ("client:meter70", None),
@@ -105,8 +115,8 @@ fn the_limits_file_of_0_1_11_denies_the_same_clients() {
 }
 
 #[test]
-fn the_limits_file_of_0_1_14_keeps_its_spellings() {
-    let file = format!("{FOLDER}/version_0_1_14/limits");
+fn a_limits_file_of_version_7_keeps_its_spellings() {
+    let file = format!("{FOLDER}/limits/version-7");
     for (client, verdict) in [
         ("user:Bob", "8388608 bytes, set by --limit user:Bob=8Mi"),
         ("user:bob", "1048576 bytes, set by --max-message-size"),
@@ -117,6 +127,21 @@ fn the_limits_file_of_0_1_14_keeps_its_spellings() {
         let output = program().args(words).output().unwrap();
         let text = String::from_utf8_lossy(&output.stdout);
         assert!(text.contains(verdict), "{client}: {output:?}");
+    }
+}
+
+#[test]
+fn a_limits_file_of_version_8_advertises_its_limit_in_mqtt() {
+    let file = format!("{FOLDER}/limits/version-8");
+    // `Conversation::start` would add --no-advertise.
+    let broker = FakeBroker::start();
+    let sidecar = Sidecar::start(broker.address, &["--limits-file", &file]);
+    let conversation = Conversation { sidecar, broker };
+    for (id, is_advertised) in [("meter", true), ("bridge", false)] {
+        let (mut client, mut broker) = conversation.client_waiting(&Connect::new(Version::V5, id));
+        broker.send(Version::V5.connack());
+        let is_changed = client.read_packet() != Version::V5.connack();
+        assert_eq!(is_changed, is_advertised, "{id}");
     }
 }
 
@@ -240,17 +265,7 @@ fn the_log_and_top_keep_their_json_keys() {
     let listen = sidecar.listen().to_string();
     let top = program().args(["top", "--json", &listen]).output().unwrap();
     let report: Value = serde_json::from_slice(&top.stdout).unwrap();
-    let keys = concat!(
-        include_str!("commit_cb43c04/top-keys.txt"),
-        include_str!("version_0_1_9/top-keys.txt"),
-        include_str!("version_0_1_10/top-keys.txt"),
-        include_str!("version_0_1_11/top-keys.txt"),
-        include_str!("version_0_1_13/top-keys.txt"),
-        include_str!("version_0_2_0/top-keys.txt")
-    );
-    for pointer in keys.lines() {
-        assert!(report.pointer(pointer).is_some(), "{pointer}: {report}");
-    }
+    expect_keys(&report, "top-keys.txt");
 }
 
 #[test]
@@ -263,7 +278,7 @@ fn plan_and_verify_keep_their_json_keys() {
     fs::write(&limits, "--limit address:backup/#=1Ki\n--deny user:camera").unwrap();
     let (listen, snapshot) = (
         conversation.sidecar.listen().to_string(),
-        format!("{FOLDER}/snapshots/version-1.json"),
+        format!("{FOLDER}/snapshots/version-1-of-0.1.6.json"),
     );
     for words in [
         &["verify", &listen][..],
@@ -272,17 +287,7 @@ fn plan_and_verify_keep_their_json_keys() {
         let output = program().args(words).arg("--json").output().unwrap();
         assert_eq!(output.status.code(), Some(2), "{output:?}");
         let report: Value = serde_json::from_slice(&output.stdout).unwrap();
-        let keys = ["version_0_1_7", "version_0_1_8"]
-            .map(|it| fs::read_to_string(format!("{FOLDER}/{it}/{}-keys.txt", words[0])).unwrap())
-            .concat();
-        let added = concat!(
-            include_str!("version_0_1_9/plan-keys.txt"),
-            include_str!("version_0_1_11/plan-keys.txt")
-        );
-        let added = added.lines();
-        for pointer in keys.lines().chain(added.filter(|_| words[0] == "plan")) {
-            assert!(report.pointer(pointer).is_some(), "{pointer}: {report}");
-        }
+        expect_keys(&report, &format!("{}-keys.txt", words[0]));
     }
 }
 

@@ -1,11 +1,11 @@
-//! The snapshots and state files of all releases open whole.
+//! Each version of the snapshot and of the state file opens whole.
 //!
-//! `snapshots` has one file for each version of that format, and for each release that has added fields.
-//! The state file of 0.1.10 is such a snapshot too.
+//! `snapshots` has the oldest shape of version 1, and that of the last release. The file of 0.1.12 is the only test
+//! that loads a problem's hint and its counts of ids and peers. A state file is a snapshot too.
 
 use serde_json::{Value, json};
 
-use super::FOLDER;
+use super::{FOLDER, expect_keys};
 #[cfg(target_os = "linux")]
 use crate::support::Conversation;
 use crate::support::program;
@@ -27,7 +27,7 @@ fn top_report(file: &str) -> Value {
 
 #[test]
 fn the_first_version_of_a_snapshot_opens() {
-    let file = format!("{FOLDER}/snapshots/version-1.json");
+    let file = format!("{FOLDER}/snapshots/version-1-of-0.1.6.json");
     let report = top_report(&file);
     for (path, expected) in [
         ("/by_user/0/name", Value::from("büro")),
@@ -39,9 +39,7 @@ fn the_first_version_of_a_snapshot_opens() {
     ] {
         assert_eq!(report.pointer(path), Some(&expected), "{path}");
     }
-    for pointer in include_str!("version_0_1_6/top-keys.txt").lines() {
-        assert!(report.pointer(pointer).is_some(), "{pointer}: {report}");
-    }
+    expect_keys(&report, "top-snapshot-keys.txt");
     assert!(printed(&["suggest", "--since=30d"], &file).contains("too old to date its sizes"));
     let suggestion = printed(&["suggest"], &file);
     for line in [
@@ -55,33 +53,11 @@ fn the_first_version_of_a_snapshot_opens() {
     }
 }
 
-#[test]
-fn a_snapshot_of_0_1_8_keeps_its_ages_its_deliveries_and_the_broker_s_limit() {
-    let file = format!("{FOLDER}/snapshots/version-1-dated.json");
-    let report = top_report(&file);
-    for pointer in include_str!("version_0_1_8/top-keys.txt").lines() {
-        assert!(report.pointer(pointer).is_some(), "{pointer}: {report}");
-    }
-    let [size, snapshot] = [
-        "/by_address/0/largest_age_seconds",
-        "/sources/0/age_seconds",
-    ]
-    .map(|it| report.pointer(it).unwrap().as_u64());
-    assert!(size > snapshot, "{report}");
-    let suggestion = printed(&["suggest"], &file);
-    for part in [
-        "\n--limit user:camera=2000000",
-        "# --limit address:bridge/devices=2000000",
-    ] {
-        assert!(suggestion.contains(part), "{suggestion}");
-    }
-}
-
 /// Its first two messages are from before a restart.
 #[test]
 #[cfg(target_os = "linux")]
 fn the_state_of_0_1_10_opens_whole_at_a_start_and_as_a_snapshot() {
-    let file = format!("{FOLDER}/version_0_1_10/state.json");
+    let file = format!("{FOLDER}/state/version-1.json");
     let folder = tempfile::tempdir().unwrap();
     std::fs::copy(&file, folder.path().join("state.json")).unwrap();
     let node = Conversation::start(&["--state-dir", folder.path().to_str().unwrap()]);
@@ -112,39 +88,20 @@ fn the_state_of_0_1_10_opens_whole_at_a_start_and_as_a_snapshot() {
 }
 
 #[test]
-fn a_snapshot_of_0_1_11_keeps_its_denials_and_the_ids_in_its_problems() {
-    let file = format!("{FOLDER}/snapshots/version-1-problems.json");
-    let report = top_report(&file);
-    for (path, expected) in [
-        ("/problems/0/kind", json!("client id shared")),
-        ("/problems/0/client_id", json!("gateway")),
-        ("/problems/0/peers", json!(["127.0.0.2", "127.0.0.3"])),
-        ("/problems/1/kind", json!("broker refused login")),
-        ("/problems/1/claimed_name", json!("sensor")),
-        ("/problems/1/claimed_client", json!("yard")),
-        ("/problems/1/earlier_clients", json!(["roof", "hall"])),
-        ("/problems/2/kind", json!("client denied")),
-        ("/rules/0/rule", json!("--deny client:meter7")),
-        ("/rules/0/kind", json!("deny")),
-        ("/rules/0/throttled/denied", json!(1)),
-        ("/rules/3/rule", json!("--connections user:camera=none")),
-        ("/by_address/0/largest", json!(900_017)),
-    ] {
-        assert_eq!(report.pointer(path), Some(&expected), "{path}");
-    }
-}
-
-#[test]
 fn a_snapshot_of_0_1_12_keeps_the_rules_of_its_problems_and_the_addresses_of_its_clients() {
-    let file = format!("{FOLDER}/snapshots/version-1-peers.json");
+    let file = format!("{FOLDER}/snapshots/version-1-of-0.1.12.json");
     let top = top_report(&file);
     for (path, expected) in [
         ("/problems/1/kind", json!("client held")),
         ("/problems/1/rule", json!("--rate user:logger=1msg/1h")),
         ("/problems/1/claimed_client", json!("hall")),
         ("/problems/3/rule", json!("--deny client:meter*")),
+        ("/problems/3/claimed_name", json!("meter")),
+        ("/problems/3/earlier_clients", json!(["meter8", "meter7"])),
         ("/problems/3/id_count", json!(3)),
         ("/problems/3/peer_count", json!(2)),
+        ("/rules/0/kind", json!("deny")),
+        ("/rules/0/throttled/denied", json!(3)),
     ] {
         assert_eq!(top.pointer(path), Some(&expected), "{path}");
     }
@@ -162,31 +119,18 @@ fn a_snapshot_of_0_1_12_keeps_the_rules_of_its_problems_and_the_addresses_of_its
 }
 
 #[test]
-fn a_snapshot_of_0_1_13_keeps_the_one_delayed_device_of_a_user() {
-    let top = top_report(&format!("{FOLDER}/snapshots/version-1-sole-id.json"));
-    for (path, expected) in [
-        ("/problems/0/kind", "client delayed"),
-        ("/problems/0/sole_id", "meter7"),
-        ("/attention/0/name", "sensor"),
-        ("/attention/0/who", "sensor › meter7"),
-        ("/attention/1/name", "camera"),
-        ("/attention/1/who", "camera › door"),
-        ("/by_user/0/selector", "user:camera"),
-        ("/by_client/0/selector", "user:camera,client:door"),
-    ] {
-        assert_eq!(top.pointer(path), Some(&json!(expected)), "{path}");
-    }
-    assert!(top["by_client"][1]["no_selector"].is_string(), "{top}");
-}
-
-#[test]
 fn a_snapshot_of_0_2_0_keeps_the_ids_of_its_refusals_and_the_clients_of_its_problems() {
-    let top = top_report(&format!("{FOLDER}/snapshots/version-1-ids.json"));
+    let top = top_report(&format!("{FOLDER}/snapshots/version-1-of-0.2.0.json"));
     for (path, expected) in [
         ("/oversized/0/ids/0/message_id", json!("order-4712")),
         ("/oversized/0/ids/1/correlation_id", json!("task-1")),
         ("/oversized/0/ids/1/size", json!(2_000_000)),
         ("/problems/1/rule", json!("--rate client:meter2*=1msg/1h")),
+        ("/problems/1/sole_id", json!("meter24")),
+        ("/attention/2/name", json!("sensor")),
+        ("/attention/2/who", json!("sensor › meter24")),
+        ("/by_user/1/selector", json!("user:sensor")),
+        ("/by_client/1/selector", json!("user:sensor,client:meter24")),
         ("/by_client/1/name", json!("sensor meter24")),
         ("/by_client/1/problems", json!([1])),
         ("/by_client/2/name", json!("sensor meter8")),
@@ -195,4 +139,34 @@ fn a_snapshot_of_0_2_0_keeps_the_ids_of_its_refusals_and_the_clients_of_its_prob
         assert_eq!(top.pointer(path), Some(&expected), "{path}");
     }
     assert_eq!(top.pointer("/by_client/2/problems"), None);
+    assert!(top["by_client"][0]["no_selector"].is_string(), "{top}");
+
+    let [size, snapshot] = [
+        "/by_address/0/largest_age_seconds",
+        "/sources/0/age_seconds",
+    ]
+    .map(|it| top.pointer(it).unwrap().as_u64());
+    assert!(size > snapshot, "{top}");
+}
+
+/// No stored file has a shared client id, so this test adds one to a copy.
+#[test]
+fn a_shared_client_id_keeps_its_json_keys() {
+    let stored = std::fs::read(format!("{FOLDER}/snapshots/version-1-of-0.2.0.json")).unwrap();
+    let mut snapshot: Value = serde_json::from_slice(&stored).unwrap();
+    snapshot["problems"] = json!([{
+        "kind": "client id shared", "client": "sensor", "client_id": "gateway",
+        "peer": "127.0.0.2", "peers": ["127.0.0.2", "127.0.0.3"],
+        "text": "127.0.0.2 and 127.0.0.3 take turns as gateway", "count": 54, "age": 0,
+    }]);
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, snapshot.to_string()).unwrap();
+
+    let top = top_report(file.path().to_str().unwrap());
+    for key in ["kind", "client_id", "peers"] {
+        assert_eq!(
+            top["problems"][0][key], snapshot["problems"][0][key],
+            "{key}"
+        );
+    }
 }

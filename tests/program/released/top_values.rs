@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value};
 
+use super::lines;
 use crate::quotas::{messages, named, with_file};
 use crate::support::{PROTOCOLS, greeting, message, program};
 
@@ -53,13 +54,8 @@ fn top_keeps_the_values_that_scripts_select() {
         let listen = sidecar.listen().to_string();
         let top = program().args(["top", "--json", &listen]).output().unwrap();
         let report: Value = serde_json::from_slice(&top.stdout).unwrap();
-        let lines = concat!(
-            include_str!("version_0_1_10/top-values.txt"),
-            include_str!("version_0_1_11/top-values.txt"),
-            include_str!("version_0_1_12/top-values.txt"),
-        );
-        for line in lines.lines().filter(|line| !line.starts_with('#')) {
-            expect_entry(&report, line, protocol);
+        for line in lines("top-values.txt") {
+            expect_entry(&report, &line, protocol);
         }
     }
 }
