@@ -40,6 +40,7 @@ pub(crate) fn carry_out(argv: &[OsString]) -> Result<Option<Config>, EarlyExit> 
 
     match parse(name, words)? {
         Command::Top(args) => tools::top::show(&args)?,
+        Command::Refusals(args) => return Err(tools::refusals(&args)?),
         Command::Suggest(args) => suggest(&args)?,
         Command::Verify(args) => return Err(tools::verify(&args)?),
         Command::Plan(args) => return Err(tools::plan(&args)?),

@@ -4,8 +4,9 @@
 //! | module | job |
 //! | --- | --- |
 //! | `top` | `sizegate top` and the live page, which show who sends what |
+//! | `refusals` | `sizegate refusals`, which lists the records of refused messages |
 //! | `snapshot` | stores the observations, and unites those of several nodes |
-//! | `state` | keeps a snapshot in `--state-dir`, from one start to the next |
+//! | `state` | keeps a snapshot and the records in `--state-dir`, from one start to the next |
 //! | `plan` | `sizegate plan`, which tries a limits file on them |
 //! | `suggest` | fits the limits file to the traffic |
 //! | `merge` | `sizegate suggest --merge`, which unites several limits files |
@@ -19,6 +20,7 @@ mod explain;
 pub(crate) mod live;
 mod merge;
 mod plan;
+mod refusals;
 pub(crate) mod report;
 mod shared;
 mod snapshot;
@@ -32,6 +34,7 @@ mod verify;
 pub(crate) use explain::{EXPLAIN_HELP, explain};
 pub(crate) use merge::merge;
 pub(crate) use plan::plan;
+pub(crate) use refusals::refusals;
 pub(crate) use shared::draft::IDLE;
 pub(crate) use state::State;
 pub(crate) use verify::{Site, verify};

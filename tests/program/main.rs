@@ -53,6 +53,8 @@ mod proxy_protocol;
 mod quotas;
 mod recipes;
 mod refusal_names;
+#[cfg(target_os = "linux")]
+mod refusals;
 mod released;
 mod rule_metrics;
 mod rules;

@@ -25,6 +25,18 @@ fn amqp091_message(size: usize, message_id: &str, correlation_id: &str) -> Vec<u
     [message.publish(), header, message.body_in(4_000)].concat()
 }
 
+/// Sends an oversized message of AMQP 0-9-1 with each of these ids.
+pub fn refuse(conversation: &Conversation, ids: &[String]) {
+    // Messages of one size, or 100 refusals in a row, would look like a loop, which closes the channel.
+    for batch in ids.chunks(90) {
+        let (mut client, _broker) = conversation.greeted("amqp091");
+        for (tag, id) in (1..).zip(batch) {
+            client.send(amqp091_message(3_000 + tag, id, ""));
+            client.expect(amqp091::nack(1, tag as u64, false), "a nack");
+        }
+    }
+}
+
 /// A message of AMQP 1.0 with these encoded ids, in frames of this size.
 fn amqp10_message(number: u32, size: usize, ids: [&[u8]; 2], frame_size: u32) -> Vec<u8> {
     let fields = [ids[0], NULL, NULL, NULL, NULL, ids[1]].map(<[u8]>::to_vec);
@@ -90,17 +102,14 @@ fn the_line_of_an_amqp_10_message_has_its_ids_in_each_type() {
 }
 
 #[test]
-fn a_flood_of_ids_shares_a_line_and_so_does_a_repeated_message() {
+fn a_batch_has_a_line_for_each_id_but_a_flood_and_a_repeated_message_share_one() {
     let mut conversation = Conversation::start(&[LIMIT]);
-    let (mut client, broker) = conversation.greeted("amqp091");
-    for (tag, number) in (1..).zip([0, 0, 0].into_iter().chain(1..40)) {
-        // Messages of one size would look like a loop, which closes the channel.
-        let size = 3_000 + number;
-        client.send(amqp091_message(size, &format!("order-{number}"), ""));
-        client.expect(amqp091::nack(1, tag, false), "a nack");
-    }
-    conversation.sidecar.metric_becomes(DENIED, &[], 42.0);
-    drop((client, broker));
+    let numbers = [0, 0, 0].into_iter().chain(1..2_040);
+    refuse(
+        &conversation,
+        &Vec::from_iter(numbers.map(|it| format!("order-{it}"))),
+    );
+    conversation.sidecar.metric_becomes(DENIED, &[], 2_042.0);
     conversation.sidecar.signal("TERM");
     conversation.sidecar.wait();
 
@@ -110,9 +119,9 @@ fn a_flood_of_ids_shares_a_line_and_so_does_a_repeated_message() {
     let logged = Vec::from_iter(own.iter().map(|line| field(line, "message_id")));
     assert_eq!(
         logged,
-        Vec::from_iter((0..16).map(|it| format!("order-{it}")))
+        Vec::from_iter((0..2_000).map(|it| format!("order-{it}")))
     );
-    assert_eq!(summary["messages"], 42 - 16);
+    assert_eq!(summary["messages"], 42);
 }
 
 #[test]

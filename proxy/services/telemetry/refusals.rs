@@ -3,7 +3,7 @@
 //! The first refusal for a client and an address is logged at once. Further ones within a minute are
 //! counted and logged in one line, with their number and the largest size. The same applies to
 //! pre-settled messages that the broker did not accept. A client that reconnects counts as the same
-//! client. A developer searches the log for the id of a message, so the first messages with ids each get a line.
+//! client. A developer searches the log for the id of a message, so messages with ids each get a line, up to a large batch.
 //!
 //! Messages that are dropped on a closed channel or link come in bursts, and their number is the news. So their second
 //! line follows after a second, and the pause then doubles up to that minute.
@@ -15,20 +15,26 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::net::SocketAddr;
-use std::sync::Mutex;
-use std::time::Duration;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, SystemTime};
 
 use gate::{NotAccepted, Refusal};
 use policy::{Action, Direction, RuleLabel, VerdictKind};
 use tokio::time::Instant;
 use tracing::warn;
 
+use super::records::{Record, RecordContext, RecordedMessage, Records, Timestamp};
 use crate::services::lock::lock;
-use crate::services::names::{ClientKey, ConnectionFields, bounded, bounded_ids, names};
+use crate::services::names::{
+    ClientKey, ConnectionFields, bounded, bounded_ids, names, without_signatures,
+};
 
-/// The refusals of the last minute, by client and address.
 #[derive(Debug, Default)]
-pub(crate) struct RefusalLog(Mutex<RefusalTable>);
+pub(crate) struct RefusalLog {
+    /// The refusals of the last minute, by client and address.
+    table: Mutex<RefusalTable>,
+    records: Records,
+}
 
 #[derive(Debug, Default)]
 struct RefusalTable {
@@ -58,8 +64,10 @@ struct RepeatedRefusals {
     pause: Duration,
     /// The next line, if there were further refusals.
     next: Option<RefusalLine>,
-    /// The hashes of the ids that have had a line since then; at most [`MAX_LOGGED_IDS`].
+    /// The hashes of the latest ids that have had a line since then; at most [`MIN_ID_LINES`].
     logged_ids: Vec<u64>,
+    /// The number of all such lines.
+    id_lines: usize,
 }
 
 /// A log line for one or more messages.
@@ -128,7 +136,7 @@ pub(crate) struct RefusalRemarks {
 impl RefusalLog {
     /// Logs the counted refusals that `due` selects.
     pub(crate) fn flush(&self, now: Instant, due: Flush) {
-        let lines = lock(&self.0).take(now, due);
+        let lines = lock(&self.table).take(now, due);
         lines.iter().for_each(RefusalLine::write);
     }
 
@@ -140,7 +148,11 @@ impl RefusalLog {
         event: RefusalEvent,
     ) -> bool {
         let line = RefusalLine::new(fields, event);
-        let at_once = lock(&self.0).count_or_log(now, ClientKey::new(fields), line);
+        if let Some(record) = line.record() {
+            self.records.add(record);
+        }
+
+        let at_once = lock(&self.table).count_or_log(now, ClientKey::new(fields), line);
         // The lock has been released, because standard error may be slow.
         if let Some(line) = &at_once {
             line.write();
@@ -148,10 +160,14 @@ impl RefusalLog {
         at_once.is_some() && tracing::enabled!(tracing::Level::WARN)
     }
 
+    pub(crate) fn records(&self) -> &Records {
+        &self.records
+    }
+
     /// The number of entries in the table.
     #[cfg(test)]
     pub(super) fn entries(&self) -> usize {
-        lock(&self.0).entries
+        lock(&self.table).entries
     }
 }
 
@@ -182,8 +198,10 @@ impl RefusalTable {
         if addresses.len() >= MOST_ADDRESSES && !addresses.contains_key(&key) {
             key.address = None;
         }
+        let id_lines: usize = addresses.values().map(|it| it.id_lines).sum();
         if let Some(repeats) = addresses.get_mut(&key) {
-            if repeats.admit_ids(&line) {
+            let has_room = repeats.id_lines < MIN_ID_LINES || id_lines < MAX_ID_LINES;
+            if has_room && repeats.admit_ids(&line) {
                 return Some(line);
             }
             line.address.clone_from(&key.address);
@@ -197,6 +215,7 @@ impl RefusalTable {
                 pause: line.first_pause(),
                 next: None,
                 logged_ids: Vec::new(),
+                id_lines: 0,
             };
             repeats.admit_ids(&line);
             addresses.insert(key, repeats);
@@ -220,6 +239,7 @@ impl RefusalTable {
                 lines.extend(line);
                 repeats.since = now;
                 repeats.logged_ids.clear();
+                repeats.id_lines = 0;
                 repeats.pause = INTERVAL.min(2 * repeats.pause);
                 has_repeated
             });
@@ -231,15 +251,17 @@ impl RefusalTable {
 }
 
 impl RepeatedRefusals {
-    /// Remembers the ids of a line if they are new and there is room. Returns whether it has.
+    /// Remembers the ids of a line if they are new. Returns whether it has.
     fn admit_ids(&mut self, line: &RefusalLine) -> bool {
         let Some(ids) = line.parts().0.map(|it| &it.ids).filter(|it| !it.is_empty()) else {
             return false;
         };
         let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(ids);
-        let is_new = self.logged_ids.len() < MAX_LOGGED_IDS && !self.logged_ids.contains(&hash);
+        let is_new = !self.logged_ids.contains(&hash);
         if is_new {
-            self.logged_ids.push(hash);
+            self.logged_ids.truncate(MIN_ID_LINES - 1);
+            self.logged_ids.insert(0, hash);
+            self.id_lines += 1;
         }
         is_new
     }
@@ -276,6 +298,42 @@ impl RefusalLine {
             messages,
             event,
         }
+    }
+
+    fn record(&self) -> Option<Record> {
+        let RefusalEvent::Refused(refusal, remarks) = &self.event else {
+            return None;
+        };
+        let [vhost, user, group, client, claimed_name] = self.names.clone();
+        let context = RecordContext {
+            connection: self.connection,
+            peer: self.peer,
+            protocol: self.protocol.map(str::to_owned),
+            vhost,
+            user,
+            group,
+            client,
+            claimed_name,
+            library: remarks.library.clone(),
+            direction: refusal.direction.as_str().to_owned(),
+            limit: refusal.limit,
+            rule: without_signatures(&refusal.rule),
+            action: refusal.action.as_str().to_owned(),
+            verdict: refusal.verdict.as_str().to_owned(),
+            hint: remarks.hint.clone(),
+        };
+        Some(Record {
+            timestamp: Timestamp(SystemTime::now()),
+            messages: self.messages,
+            context: Arc::new(context),
+            message: RecordedMessage {
+                address: self.address.clone(),
+                message_id: refusal.ids.message_id.clone(),
+                correlation_id: refusal.ids.correlation_id.clone(),
+                size: refusal.size,
+                size_is_lower_bound: remarks.is_lower_bound,
+            },
+        })
     }
 
     fn key(&self) -> RefusalKey {
@@ -371,7 +429,9 @@ const FIRST_PAUSE_OF_DROPS: Duration = Duration::from_secs(1);
 /// The time over which the refusals for one client and address are counted.
 pub(super) const INTERVAL: Duration = Duration::from_secs(60);
 /// The lines of their own that the messages of one entry get in that time, if their ids differ.
-pub(super) const MAX_LOGGED_IDS: usize = 16;
+const MIN_ID_LINES: usize = 16;
+/// An entry gets further lines until its client has had so many. That is a small part of the rate for all lines.
+const MAX_ID_LINES: usize = 2_000;
 /// The maximum number of addresses with an entry of their own, for each client.
 pub(super) const MOST_ADDRESSES: usize = 64;
 /// The maximum number of entries for all clients. With the longest names and addresses they take 9 MiB.

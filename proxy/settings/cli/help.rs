@@ -79,6 +79,7 @@ sizegate --listen 127.0.0.1:1883 --upstream 127.0.0.1:1884 \\
 
 const COMMANDS: &str = "\
 sizegate top       Who sends what?
+sizegate refusals  Which messages were refused?
 sizegate suggest   Which limits fit the traffic?
 sizegate plan      Whom would a new limits file refuse?
 sizegate explain   Which rule applies to a message?

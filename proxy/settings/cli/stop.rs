@@ -67,7 +67,9 @@ impl EarlyExit {
 
     /// Prints the text and returns the exit code. A write error is ignored.
     pub fn print(&self) -> ExitCode {
-        let text = format!("{}\n", self.text);
+        // A script takes each line for a result.
+        let end = if self.text.is_empty() { "" } else { "\n" };
+        let text = format!("{}{end}", self.text);
         // There is no other stream for reporting this error.
         let _ = match self.stream {
             OutputStream::Out => io::stdout().write_all(text.as_bytes()),

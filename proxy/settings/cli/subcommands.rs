@@ -15,6 +15,7 @@ use super::{EarlyExit, is_keyword, listen_address, meant};
 #[argh(subcommand)]
 pub(crate) enum Command {
     Top(TopArgs),
+    Refusals(RefusalsArgs),
     Suggest(SuggestArgs),
     Snapshot(SnapshotArgs),
     Plan(PlanArgs),
@@ -41,6 +42,23 @@ pub(crate) struct TopArgs {
     /// standard input
     #[argh(option, arg_name = "FILE")]
     pub(crate) from: Vec<PathBuf>,
+
+    /// the address or the port of a listener, if several sizegates are running
+    #[argh(positional, arg_name = "ADDR:PORT")]
+    pub(crate) listen: Option<String>,
+}
+
+/// List the latest messages that a running sizegate has refused, the newest first.
+#[derive(Debug, FromArgs, ArgsInfo)]
+#[argh(subcommand, name = "refusals", help_triggers("-h", "--help", "help"))]
+pub(crate) struct RefusalsArgs {
+    /// show only the records with this text in an id, a name or an address, and exact matches first
+    #[argh(option, arg_name = "TEXT")]
+    pub(crate) filter: Option<String>,
+
+    /// print each record as a line of JSON, with the fields of the log
+    #[argh(switch)]
+    pub(crate) json: bool,
 
     /// the address or the port of a listener, if several sizegates are running
     #[argh(positional, arg_name = "ADDR:PORT")]
@@ -244,7 +262,7 @@ pub(crate) fn stray_argument(command: &str, word: &str) -> EarlyExit {
     let address = "the port or the address of one listener, such as 1883 or 127.0.0.1:1883";
     let advice = match command {
         "plan" => format!("expected the limits file first, and then at most {address}"),
-        "top" => format!("expected at most {address}; to find a name, use --filter"),
+        "top" | "refusals" => format!("expected at most {address}; to find a name, use --filter"),
         _ => format!("expected at most {address}"),
     };
     EarlyExit::usage([format!("unexpected argument {word:?}: {advice}")])

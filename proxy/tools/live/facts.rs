@@ -32,6 +32,7 @@ pub(crate) struct Facts {
 pub(crate) enum LiveQuestion {
     Report(Suggestion),
     Snapshot,
+    Refusals,
     /// Only the keys `version` and `listen` of the report.
     Listeners,
     /// The part of `sizegate verify` that only the running program knows.
@@ -52,6 +53,7 @@ impl Facts {
                 json!({ "version": VERSION, "listen": self.listen }).to_string()
             }
             LiveQuestion::Snapshot => self.snapshot(),
+            LiveQuestion::Refusals => self.services.refusals.records().list().json(),
             LiveQuestion::Checks => unreachable!("the socket lets its `Site` answer"),
         })
         .await

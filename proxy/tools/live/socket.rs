@@ -62,6 +62,7 @@ async fn request(stream: &mut tokio::net::UnixStream) -> LiveQuestion {
     match timeout(TIMEOUT, stream.read_u8()).await {
         Ok(Ok(WITHOUT_SUGGESTION)) => LiveQuestion::Report(Suggestion::Omitted),
         Ok(Ok(SNAPSHOT)) => LiveQuestion::Snapshot,
+        Ok(Ok(REFUSALS)) => LiveQuestion::Refusals,
         Ok(Ok(CHECKS)) => LiveQuestion::Checks,
         Ok(Ok(LISTENERS)) => LiveQuestion::Listeners,
         _ => LiveQuestion::Report(Suggestion::Included),
@@ -101,6 +102,7 @@ fn exchange(listen: &str, question: LiveQuestion) -> io::Result<String> {
         LiveQuestion::Report(Suggestion::Included) => &[],
         LiveQuestion::Report(Suggestion::Omitted) => &[WITHOUT_SUGGESTION],
         LiveQuestion::Snapshot => &[SNAPSHOT],
+        LiveQuestion::Refusals => &[REFUSALS],
         LiveQuestion::Listeners => &[LISTENERS],
         LiveQuestion::Checks => &[CHECKS],
     });
@@ -132,6 +134,7 @@ const PREFIX: &str = "sizegate/";
 /// The request of a caller that does not show the suggestion.
 const WITHOUT_SUGGESTION: u8 = b'-';
 const SNAPSHOT: u8 = b's';
+const REFUSALS: u8 = b'r';
 /// The request of `sizegate verify`.
 const CHECKS: u8 = b'v';
 const LISTENERS: u8 = b'l';

@@ -1,6 +1,6 @@
-//! The folder of `--state-dir`, and the file with the state in it. Each call may wait for the disk.
+//! The folder of `--state-dir`, and the files in it. Each call may wait for the disk.
 //!
-//! The file is replaced only while this process has the lock of the folder, and only if it still holds what this process
+//! A file is replaced only while this process has the lock of the folder, and only if it still holds what this process
 //! has last read or written. So neither a second process nor a volume that is mounted late loses anything.
 
 use std::fs::{self, File, OpenOptions, Permissions, TryLockError};
@@ -12,6 +12,7 @@ use std::time::SystemTime;
 
 use rustix::fs::{Mode, OFlags, openat};
 
+use super::records::RECORDS_FILE;
 use crate::services::blocking::BlockingError;
 use crate::tools::snapshot;
 
@@ -19,6 +20,13 @@ use crate::tools::snapshot;
 pub(super) struct Folder {
     path: PathBuf,
     lock: Lock,
+}
+
+/// What this process knows of one file in its folder.
+pub(super) struct StoredFile {
+    name: &'static str,
+    /// The [`Folder::identity`] at the last read or write.
+    folder: Option<(u64, u64)>,
     /// The hash of the file as it was last read or written; none if there was no file.
     known: Option<u64>,
     /// The stamp of the file at that time.
@@ -53,7 +61,7 @@ pub(super) enum StateError {
     Unusable(String),
     #[error("cannot be written: {0}")]
     Write(#[from] io::Error),
-    #[error("was deleted; restart sizegate to forget all sizes and save again")]
+    #[error("was deleted; restart sizegate to forget its contents and save again")]
     Deleted,
     #[error("was changed by another program; restart sizegate to load it")]
     Changed,
@@ -63,27 +71,56 @@ pub(super) enum StateError {
     MemoryShort,
     #[error("has to wait: {0}")]
     NotRun(BlockingError),
+    /// The error concerns the records.
+    #[error(transparent)]
+    Records(Box<Self>),
+}
+
+impl StateError {
+    /// The name of its file.
+    pub(super) fn file(&self) -> &'static str {
+        match self {
+            Self::Records(_) => RECORDS_FILE,
+            _ => FILE,
+        }
+    }
 }
 
 impl Folder {
-    /// Locks the folder, and returns the bytes of its file if it has one.
-    pub(super) fn open(path: &Path) -> Result<(Self, Option<Vec<u8>>), StateError> {
-        let lock = Lock::take(path)?;
-        let stamp = stamp(&path.join(FILE));
-        let bytes = read(path)?;
-        let folder = Self {
+    /// Locks the folder.
+    pub(super) fn open(path: &Path) -> Result<Self, StateError> {
+        Ok(Self {
             path: path.to_owned(),
-            lock,
+            lock: Lock::take(path)?,
+        })
+    }
+
+    pub(super) fn path_of(&self, name: &str) -> PathBuf {
+        self.path.join(name)
+    }
+
+    /// Also returns the bytes of the file, if it exists.
+    pub(super) fn read(
+        &self,
+        name: &'static str,
+    ) -> Result<(StoredFile, Option<Vec<u8>>), StateError> {
+        let stamp = stamp(&self.path_of(name));
+        let bytes = read(&self.path_of(name))?;
+        let file = StoredFile {
+            name,
+            folder: self.identity(),
             known: bytes.as_deref().map(hash),
             stamp,
         };
-        Ok((folder, bytes))
+        Ok((file, bytes))
     }
 
     /// Finds a full or read-only disk long before the first save.
     pub(super) fn prepare(&self) -> Result<(), StateError> {
         // Kubernetes gives the pod's group access to each file of a volume. If this fails, the next save has the same effect.
-        _ = fs::set_permissions(self.path.join(FILE), Permissions::from_mode(PRIVATE));
+        for name in [FILE, RECORDS_FILE] {
+            _ = fs::set_permissions(self.path_of(name), Permissions::from_mode(PRIVATE));
+        }
 
         let written = self.write_draft(b"\n");
         self.remove_draft();
@@ -91,42 +128,58 @@ impl Folder {
         Ok(())
     }
 
-    /// Replaces the file. After a crash or a power cut, it has either its old contents or the new ones.
-    pub(super) fn replace(&mut self, bytes: &[u8]) -> Result<(), StateError> {
-        self.check_unchanged()?;
+    /// Replaces a file. After a crash or a power cut, it has either its old contents or the new ones.
+    pub(super) fn replace(
+        &mut self,
+        file: &mut StoredFile,
+        bytes: &[u8],
+    ) -> Result<(), StateError> {
+        self.follow_mount()?;
+        self.check_unchanged(file)?;
 
+        let path = self.path_of(file.name);
         self.write_draft(bytes)
             .and_then(|draft| draft.sync_all())
-            .and_then(|()| fs::rename(self.path.join(DRAFT), self.path.join(FILE)))
+            .and_then(|()| fs::rename(self.path.join(DRAFT), &path))
             .inspect_err(|_| self.remove_draft())?;
-        self.known = Some(hash(bytes));
-        self.stamp = stamp(&self.path.join(FILE));
+        file.known = Some(hash(bytes));
+        file.stamp = stamp(&path);
+        file.folder = self.identity();
         Ok(sync_folder(&self.lock.folder)?)
     }
 
-    fn check_unchanged(&mut self) -> Result<(), StateError> {
-        let locked = self.lock.folder.metadata();
+    /// The device and the inode of the locked folder.
+    fn identity(&self) -> Option<(u64, u64)> {
+        let locked = self.lock.folder.metadata().ok()?;
+        Some((locked.dev(), locked.ino()))
+    }
+
+    /// Locks the folder that the path leads to now.
+    fn follow_mount(&mut self) -> Result<(), StateError> {
         let current = fs::metadata(&self.path).map_err(StateError::Folder)?;
-        let is_same_folder = locked
-            .is_ok_and(|locked| (locked.dev(), locked.ino()) == (current.dev(), current.ino()));
-        if !is_same_folder {
+        if self.identity() != Some((current.dev(), current.ino())) {
             // The locked file may have been moved to the new folder, where it would keep this process out.
             self.lock.release_file();
             self.lock = Lock::take(&self.path)?;
         }
+        Ok(())
+    }
 
+    fn check_unchanged(&self, file: &mut StoredFile) -> Result<(), StateError> {
+        let path = self.path_of(file.name);
+        let is_same_folder = std::mem::replace(&mut file.folder, self.identity()) == file.folder;
         // After a broker's `chown -R`, the file is unreadable, but the rename needs only the folder.
-        if self.stamp.is_some() && self.stamp == stamp(&self.path.join(FILE)) {
+        if file.stamp.is_some() && file.stamp == stamp(&path) {
             return Ok(());
         }
 
-        match read(&self.path)?.as_deref().map(hash) {
-            found if found == self.known => Ok(()),
+        match read(&path)?.as_deref().map(hash) {
+            found if found == file.known => Ok(()),
             Some(_) => Err(StateError::Changed),
-            // The operator wants to forget the sizes, and the save at the stop must not bring them back.
+            // The operator wants to forget its contents, and the save at the stop must not bring them back.
             None if is_same_folder => Err(StateError::Deleted),
             None => {
-                self.known = None;
+                file.known = None;
                 Ok(())
             }
         }
@@ -193,13 +246,10 @@ pub(super) fn sync_folder(folder: &File) -> io::Result<()> {
     })
 }
 
-fn read(folder: &Path) -> Result<Option<Vec<u8>>, StateError> {
-    let file = folder.join(FILE);
-    match fs::symlink_metadata(&file) {
+fn read(file: &Path) -> Result<Option<Vec<u8>>, StateError> {
+    match fs::symlink_metadata(file) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        _ => snapshot::read(&file)
-            .map(Some)
-            .map_err(StateError::Unusable),
+        _ => snapshot::read(file).map(Some).map_err(StateError::Unusable),
     }
 }
 

@@ -6,10 +6,12 @@
 //! | module | job |
 //! | --- | --- |
 //! | `saver` | decides when to load and to save |
-//! | `folder` | locks the folder, and replaces its file |
+//! | `folder` | locks the folder, and replaces its files |
+//! | `records` | loads and saves the records of refusals |
 //! | `snapshot::restore` | returns the sizes to the tables and the rules |
 
 mod folder;
+mod records;
 mod saver;
 #[cfg(test)]
 mod tests;
@@ -36,7 +38,7 @@ use crate::services::traffic::ProblemKind;
 
 /// The state of a running sizegate.
 pub(crate) struct State {
-    file: PathBuf,
+    folder: PathBuf,
     services: Arc<Services>,
     /// Only a blocking thread may lock it, because it stays locked while the disk hangs.
     saver: Mutex<Saver>,
@@ -49,7 +51,7 @@ impl State {
     /// Touches no file. Call it before the first client is served.
     pub(crate) fn new(folder: &Path, facts: Facts) -> Arc<Self> {
         Arc::new(Self {
-            file: folder.join(FILE),
+            folder: folder.to_owned(),
             services: Arc::clone(&facts.services),
             saver: Mutex::new(Saver::new(folder.to_owned(), facts, Instant::now())),
             failure: Mutex::default(),
@@ -114,7 +116,8 @@ impl State {
 
     /// Shows a result in the metric, in `top` and in the log, unless it repeats the last one.
     fn report(&self, result: Result<(), StateError>) {
-        let failure = result.err().map(|error| format!("{FILE} {error}"));
+        let name = result.as_ref().err().map_or(FILE, StateError::file);
+        let failure = result.err().map(|error| format!("{name} {error}"));
         let mut last = lock(&self.failure);
         if *last == failure {
             return;
@@ -126,7 +129,8 @@ impl State {
         let problems = self.services.traffic.problems();
         problems.replace(&kind, failure.iter().cloned());
 
-        let file = self.file.display();
+        let file = self.folder.join(name);
+        let file = file.display();
         match &failure {
             Some(error) => warn!(%file, error, "{kind}"),
             None => info!(%file, "state usable again"),

@@ -6,7 +6,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing::info;
 
-use super::folder::{FILE, Folder, Stamp, StateError, stamp};
+use super::folder::{FILE, Folder, Stamp, StateError, StoredFile, stamp};
+use super::records::RecordSaver;
 use crate::tools::live::facts::Facts;
 use crate::tools::snapshot;
 
@@ -15,7 +16,8 @@ pub(super) struct Saver {
     path: PathBuf,
     facts: Facts,
     /// None until the old state is loaded, so nothing can be written before that.
-    folder: Option<Folder>,
+    folder: Option<(Folder, StoredFile)>,
+    records: RecordSaver,
     /// A file that is no usable snapshot, and the cause. Parsing it again would only take memory.
     damaged: Option<(Stamp, String)>,
     /// The [`largest_sizes`] in the file; none if it may lack some.
@@ -43,6 +45,7 @@ impl Saver {
             path,
             facts,
             folder: None,
+            records: RecordSaver::default(),
             damaged: None,
             saved_sizes: None,
             saved_at: now,
@@ -52,6 +55,17 @@ impl Saver {
 
     /// Loads the state unless that has happened, and saves it if that is due. The next step repeats a failed one.
     pub(super) fn step(&mut self, occasion: Occasion, now: Instant) -> Result<(), StateError> {
+        let sizes = self.step_sizes(occasion, now);
+        let Some((folder, _)) = &mut self.folder else {
+            return sizes;
+        };
+        let records = self
+            .records
+            .step(folder, &self.facts.services, (occasion, now));
+        sizes.and(records.map_err(|error| StateError::Records(error.into())))
+    }
+
+    fn step_sizes(&mut self, occasion: Occasion, now: Instant) -> Result<(), StateError> {
         if self.folder.is_none() {
             self.load()?;
         }
@@ -64,7 +78,7 @@ impl Saver {
         let is_due = occasion == Occasion::Stop
             || sizes != self.saved_sizes
             || now >= self.saved_at + MAX_PAUSE;
-        if let Some(folder) = self.folder.as_mut().filter(|_| is_due) {
+        if let Some((folder, file)) = self.folder.as_mut().filter(|_| is_due) {
             // A burst brings new sizes just when its clients need the memory. At the stop, they have all left.
             if occasion != Occasion::Stop
                 && self.facts.services.memory.is_too_short_for(SAVE_MEMORY)
@@ -72,7 +86,7 @@ impl Saver {
                 return Err(StateError::MemoryShort);
             }
 
-            folder.replace(self.facts.snapshot().as_bytes())?;
+            folder.replace(file, self.facts.snapshot().as_bytes())?;
             self.saved_sizes = sizes;
             self.saved_at = now;
             self.paused_until = now + MIN_PAUSE;
@@ -89,7 +103,8 @@ impl Saver {
             return Err(StateError::Unusable(cause.clone()));
         }
 
-        let (folder, bytes) = Folder::open(&self.path)?;
+        let folder = Folder::open(&self.path)?;
+        let (stored, bytes) = folder.read(FILE)?;
         let services = &self.facts.services;
         let restored = bytes.map(|bytes| snapshot::restore(&bytes, services));
         let restored = restored.transpose().map_err(|fault| {
@@ -103,7 +118,7 @@ impl Saver {
         let watched_seconds = restored.watched.as_secs();
         info!(file = %file.display(), watched_seconds, "state loaded");
 
-        self.folder.insert(folder).prepare()?;
+        self.folder.insert((folder, stored)).0.prepare()?;
         self.saved_sizes = Some(restored.sizes);
         Ok(())
     }
@@ -117,7 +132,7 @@ fn largest_sizes(facts: &Facts) -> Vec<u64> {
 
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// The check after this pause still saves a new size within a minute.
-const MIN_PAUSE: Duration = Duration::from_secs(45);
+pub(super) const MIN_PAUSE: Duration = Duration::from_secs(45);
 /// Dates and the watched time are not worth more writes to an SD card.
 const MAX_PAUSE: Duration = Duration::from_secs(60 * 60);
 /// The heap that a snapshot of full tables takes for a moment.

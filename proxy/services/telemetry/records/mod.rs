@@ -1,0 +1,259 @@
+//! The latest refusals, one record for each.
+//!
+//! When the table is full, the user with the most records loses one: the oldest of its client with the most records. So a
+//! flooder displaces nobody else, whether it shares its user with a fleet or changes its client id.
+
+mod format;
+#[cfg(test)]
+mod tests;
+
+use std::cmp::Reverse;
+use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::hash::{BuildHasher, RandomState};
+use std::sync::{Arc, Mutex};
+use std::time::SystemTime;
+
+pub(crate) use self::format::{
+    Account, Record, RecordContext, RecordList, RecordedMessage, Timestamp,
+};
+use self::format::{FORMAT, VERSION};
+use crate::services::lock::lock;
+
+#[derive(Debug)]
+pub(crate) struct Records(Mutex<RecordTable>);
+
+#[derive(Debug)]
+struct RecordTable {
+    accounts: Shares<AccountRecords>,
+    hasher: RandomState,
+    complete_since: Timestamp,
+    /// The refusals so far. It orders the records, because the clock may be set back.
+    refusals: u64,
+}
+
+/// Some piles of records, of which the highest loses first.
+#[derive(Debug, Default)]
+struct Shares<P> {
+    piles: HashMap<u64, P>,
+    /// The [`Pile::rank`] and the key of each pile.
+    ranks: BTreeSet<(Rank, u64)>,
+    /// The sum of all piles.
+    size: PileSize,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct PileSize {
+    records: usize,
+    weight: usize,
+}
+
+/// The records of a pile, and the number of the one that it would lose. Of equal piles, that with the oldest loses.
+type Rank = (usize, Reverse<u64>);
+
+trait Pile: Default {
+    /// None if it is empty.
+    fn rank(&self) -> Option<Rank>;
+
+    fn size(&self) -> PileSize;
+}
+
+#[derive(Debug, Default)]
+struct AccountRecords {
+    clients: Shares<ClientRecords>,
+    lost_until: Option<Timestamp>,
+}
+
+/// The oldest first, each with its number and its weight.
+#[derive(Debug, Default)]
+struct ClientRecords {
+    records: VecDeque<(u64, usize, Arc<Record>)>,
+    weight: usize,
+}
+
+impl Records {
+    pub(crate) fn add(&self, record: Record) {
+        lock(&self.0).add(record);
+    }
+
+    /// A number that changes with each refusal; 0 before the first.
+    pub(crate) fn revision(&self) -> u64 {
+        lock(&self.0).refusals
+    }
+
+    pub(crate) fn list(&self) -> RecordList {
+        lock(&self.0).list()
+    }
+
+    /// Puts the records of earlier starts before those of this one.
+    pub(crate) fn restore(&self, earlier: RecordList) {
+        let mut restored = RecordTable::new(earlier.complete_since);
+        restored.add_list(earlier);
+
+        let mut table = lock(&self.0);
+        restored.add_list(table.list());
+        *table = restored;
+    }
+}
+
+impl Default for Records {
+    fn default() -> Self {
+        Self(Mutex::new(RecordTable::new(Timestamp(SystemTime::now()))))
+    }
+}
+
+impl RecordTable {
+    fn new(complete_since: Timestamp) -> Self {
+        Self {
+            accounts: Shares::default(),
+            hasher: RandomState::new(),
+            complete_since,
+            refusals: 0,
+        }
+    }
+
+    fn add(&mut self, record: Record) {
+        self.refusals += 1;
+        let account = self.hasher.hash_one(record.context.account());
+        let client = self.hasher.hash_one(&record.context.client);
+        self.accounts.change(account, |account| {
+            let clients = &mut account.clients;
+            clients.change(client, |client| client.add(self.refusals, record));
+        });
+
+        while self.accounts.size.weight > MAX_BYTES {
+            self.accounts.change_highest(|account| {
+                let lost = account.clients.change_highest(ClientRecords::pop);
+                account.lost_until = account.lost_until.max(lost.flatten());
+                if let (None, Some(lost)) = (account.rank(), account.lost_until) {
+                    self.complete_since = self.complete_since.max(lost);
+                }
+            });
+        }
+    }
+
+    fn add_list(&mut self, list: RecordList) {
+        for record in list.records.into_iter().rev() {
+            self.add(Arc::unwrap_or_clone(record));
+        }
+        for (account, until) in list.shortened {
+            match self.accounts.piles.get_mut(&self.hasher.hash_one(account)) {
+                Some(account) => account.lost_until = account.lost_until.max(Some(until)),
+                None => self.complete_since = self.complete_since.max(until),
+            }
+        }
+    }
+
+    fn list(&self) -> RecordList {
+        let (mut records, mut shortened) = (Vec::new(), Vec::new());
+        for account in self.accounts.piles.values() {
+            let own = account.clients.piles.values().flat_map(|it| &it.records);
+            records.extend(own.map(|(number, _, record)| (*number, Arc::clone(record))));
+
+            let lost_until = account.lost_until.filter(|it| *it > self.complete_since);
+            if let (Some(until), Some((_, record))) = (lost_until, records.last()) {
+                shortened.push((record.context.account(), until));
+            }
+        }
+
+        records.sort_unstable_by_key(|(number, _)| Reverse(*number));
+        shortened.sort_unstable_by_key(|(_, until)| Reverse(*until));
+        RecordList {
+            format: FORMAT.to_owned(),
+            version: VERSION,
+            complete_since: self.complete_since,
+            shortened,
+            records: Vec::from_iter(records.into_iter().map(|(_, record)| record)),
+        }
+    }
+}
+
+impl<P: Pile> Shares<P> {
+    /// Changes a pile. It is made if it is missing, and removed if it becomes empty.
+    fn change<T>(&mut self, key: u64, change: impl FnOnce(&mut P) -> T) -> T {
+        let pile = self.piles.entry(key).or_default();
+        let before = pile.size();
+        if let Some(rank) = pile.rank() {
+            self.ranks.remove(&(rank, key));
+        }
+
+        let result = change(pile);
+        self.size.records = self.size.records - before.records + pile.size().records;
+        self.size.weight = self.size.weight - before.weight + pile.size().weight;
+        if let Some(rank) = pile.rank() {
+            self.ranks.insert((rank, key));
+        } else {
+            self.piles.remove(&key);
+            // A pile that has been large must not keep its memory.
+            self.piles.shrink_to(2 * self.piles.len());
+        }
+        result
+    }
+
+    fn change_highest<T>(&mut self, change: impl FnOnce(&mut P) -> T) -> Option<T> {
+        let &(_, key) = self.ranks.last()?;
+        Some(self.change(key, change))
+    }
+}
+
+impl Pile for AccountRecords {
+    fn rank(&self) -> Option<Rank> {
+        let &((_, oldest), _) = self.clients.ranks.last()?;
+        Some((self.size().records, oldest))
+    }
+
+    fn size(&self) -> PileSize {
+        self.clients.size
+    }
+}
+
+impl Pile for ClientRecords {
+    fn rank(&self) -> Option<Rank> {
+        let &(oldest, ..) = self.records.front()?;
+        Some((self.records.len(), Reverse(oldest)))
+    }
+
+    fn size(&self) -> PileSize {
+        PileSize {
+            records: self.records.len(),
+            weight: self.weight,
+        }
+    }
+}
+
+impl ClientRecords {
+    fn add(&mut self, number: u64, mut record: Record) {
+        if let Some((_, weight, last)) = self.records.back_mut()
+            && last.context == record.context
+        {
+            if last.message == record.message
+                && last.timestamp.second() == record.timestamp.second()
+            {
+                Arc::make_mut(last).messages = last.messages.saturating_add(record.messages);
+                return;
+            }
+            // The newest record of a context pays for it, because that one is lost last.
+            record.context = Arc::clone(&last.context);
+            let own = last.message.bytes().max(MIN_WEIGHT);
+            self.weight -= std::mem::replace(weight, own) - own;
+        }
+
+        let weight = (record.message.bytes() + record.context.bytes()).max(MIN_WEIGHT);
+        self.weight += weight;
+        self.records.push_back((number, weight, Arc::new(record)));
+    }
+
+    /// Removes the oldest record, and returns its time.
+    fn pop(&mut self) -> Option<Timestamp> {
+        let (_, weight, record) = self.records.pop_front()?;
+        self.weight -= weight;
+        if self.records.capacity() > 4 * self.records.len() {
+            self.records.shrink_to_fit();
+        }
+        Some(record.timestamp)
+    }
+}
+
+const MAX_RECORDS: usize = 10_000;
+/// A record weighs its bytes, but at least this much. So fewer records are kept only if their texts are very long.
+const MIN_WEIGHT: usize = 768;
+const MAX_BYTES: usize = MAX_RECORDS * MIN_WEIGHT;

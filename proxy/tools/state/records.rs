@@ -1,0 +1,79 @@
+//! Keeps the records of refusals in a file of their own, so that a snapshot stays small.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::folder::{Folder, Stamp, StateError, StoredFile, stamp};
+use super::saver::{MIN_PAUSE, Occasion};
+use crate::services::Services;
+use crate::services::telemetry::RecordList;
+
+#[derive(Default)]
+pub(super) struct RecordSaver {
+    /// None until the old records are loaded, so nothing can be written before that.
+    file: Option<StoredFile>,
+    /// A file that is no usable list, and the cause. Parsing it again would only take memory.
+    damaged: Option<(Option<Stamp>, String)>,
+    /// The revision of the records in the file.
+    saved: u64,
+    paused_until: Option<Instant>,
+}
+
+impl RecordSaver {
+    /// Loads the records unless that has happened, and saves them if there are new ones.
+    pub(super) fn step(
+        &mut self,
+        folder: &mut Folder,
+        services: &Services,
+        (occasion, now): (Occasion, Instant),
+    ) -> Result<(), StateError> {
+        if self.file.is_none() {
+            self.load(folder, services)?;
+        }
+
+        let records = services.refusals.records();
+        let revision = records.revision();
+        let is_paused = occasion == Occasion::Check && self.paused_until > Some(now);
+        let is_due = revision != self.saved && !is_paused;
+        if let Some(file) = self.file.as_mut().filter(|_| is_due) {
+            if occasion != Occasion::Stop && services.memory.is_too_short_for(SAVE_MEMORY) {
+                return Err(StateError::MemoryShort);
+            }
+
+            let json = records.list().json();
+            folder.replace(file, json.as_bytes())?;
+            self.saved = revision;
+            let pause = Duration::from_secs((json.len() / MAX_BYTES_A_SECOND) as u64);
+            self.paused_until = Some(now + pause.max(MIN_PAUSE));
+        }
+        Ok(())
+    }
+
+    fn load(&mut self, folder: &Folder, services: &Services) -> Result<(), StateError> {
+        let stamp = stamp(&folder.path_of(RECORDS_FILE));
+        if let Some((_, cause)) = self.damaged.as_ref().filter(|(known, _)| *known == stamp) {
+            return Err(StateError::Unusable(cause.clone()));
+        }
+
+        let (file, bytes) = folder.read(RECORDS_FILE)?;
+        if let Some(bytes) = bytes {
+            let list = RecordList::parse(&bytes).map_err(|cause| {
+                self.damaged = Some((stamp, cause.clone()));
+                StateError::Unusable(cause)
+            })?;
+            let records = services.refusals.records();
+            let has_new = records.revision() > 0;
+            records.restore(list);
+            self.saved = if has_new { 0 } else { records.revision() };
+        }
+        self.file = Some(file);
+        Ok(())
+    }
+}
+
+pub(super) const RECORDS_FILE: &str = "refusals.json";
+/// A lasting flood must not wear out an SD card. A full table is then saved about every 20 minutes.
+const MAX_BYTES_A_SECOND: usize = 4 << 10;
+/// The text of a full table, while it grows.
+const SAVE_MEMORY: usize = 8 << 20;
