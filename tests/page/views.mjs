@@ -187,6 +187,12 @@ pageTest("another default names only the messages in the vhost of the filter", a
   await visit.has("#effect", "46 of these messages of all clients, among them orders (5).");
   await visit.go("/limits", "vhost:iot");
   await visit.has("#effect", "46 of these messages of all clients.");
+
+  // A sender may have lost its row.
+  users.splice(2, 1);
+  await visit.refresh();
+  await visit.go("/limits", "user:orders");
+  await visit.has("#effect", "among them orders (45).");
 });
 
 pageTest("an incident shows its clients, and marks what is outdated", async (visit, page) => {

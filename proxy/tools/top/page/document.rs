@@ -34,7 +34,8 @@ fn style() -> String {
 
 fn script() -> String {
     let lines = SCRIPTS.iter().flat_map(|script| script.lines());
-    Vec::from_iter(lines.filter(|line| !line.starts_with("import "))).join("\n")
+    let script = Vec::from_iter(lines.filter(|line| !line.starts_with("import "))).join("\n");
+    script.replace("/* KINDS */", &policy::Selector::KINDS.join("|"))
 }
 
 const MARKUP: &str = include_str!("index.html");

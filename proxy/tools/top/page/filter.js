@@ -51,7 +51,8 @@ export function findMatches(report) {
       const named = [...report.by_user, ...report.by_client].filter(row => row.name === name);
       const parts = named.find(row => row.by_vhost && !keeps(row.found_by))?.by_vhost;
       if (parts) return kept(parts).reduce((sum, part) => sum + (part[view.way].over_other_limits?.[view.span][position] ?? 0), 0);
-      return !isFiltered() || named.some(row => keeps(row.found_by)) ? messages : 0;
+      const isNamed = selectors.length === 1 && findsAny([`user:${name}`]);
+      return !isFiltered() || isNamed || named.some(row => keeps(row.found_by)) ? messages : 0;
     },
     /** @param {{users: Busy[], clients: Busy[]}} names */
     inSlot: names => ({ users: kept(names.users), clients: kept(names.clients) }),

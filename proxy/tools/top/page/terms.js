@@ -2,7 +2,9 @@
 
 import { AFTER_USER } from "./words.js";
 
-const SELECTOR = /^\s*(PEER|ADDRESS|CLIENT|USER|GROUP|VHOST):(.*)$/s;
+/** `document.rs` inserts the kinds of selectors, as alternatives of a pattern. */
+const KINDS = "/* KINDS */".toUpperCase();
+const SELECTOR = new RegExp(`^\\s*(${KINDS}):(.*)$`, "s");
 
 /**
  * The parts of a filter, in capitals. A row has to match all of them. A name may be copied from the page.
@@ -10,7 +12,7 @@ const SELECTOR = /^\s*(PEER|ADDRESS|CLIENT|USER|GROUP|VHOST):(.*)$/s;
  */
 export function selectorsOf(filter) {
   const text = unquoted(filter.trim()).replaceAll(AFTER_USER, " ");
-  return text ? text.toUpperCase().split(/,(?=\s*(?:PEER|ADDRESS|CLIENT|USER|GROUP|VHOST):)/) : [];
+  return text ? text.toUpperCase().split(new RegExp(`,(?=\\s*(?:${KINDS}):)`)) : [];
 }
 
 /**
