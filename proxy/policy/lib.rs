@@ -40,7 +40,7 @@ pub use decide::client_rules::{Alias, ClientNames, ClientRule};
 pub use decide::denials::Denials;
 pub use decide::limits::Limits;
 pub use decide::quota::{Quota, QuotaKind, Quotas, Share};
-pub use decide::usage::{JudgedMessage, RuleUsage, SetBy, Volume};
+pub use decide::usage::{JudgedMessage, Load, RuleUsage, SetBy};
 pub use matcher::precedence::tie_key;
 pub use matcher::rule_set::RuleId;
 pub use options::{PolicyOptions, Provenance};

@@ -69,7 +69,8 @@ impl Gate for Opaque {
         let own = Identity {
             peer: Some(self.peer),
             user: self.subject.as_deref(),
-            ..Identity::default()
+            vhost: None,
+            client: None,
         };
         let names = ClientNames::new(own, None, AddressSyntax::Name);
         self.settings.policy.deny(&names)

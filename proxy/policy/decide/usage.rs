@@ -22,18 +22,39 @@ pub struct RuleUsage<'a> {
     /// Whether it has set the limit of a message or of an AMQP 1.0 link.
     pub has_applied: bool,
     /// The messages that it has refused.
-    pub refused: Volume,
+    pub refused: Load,
     /// The messages that it would have refused in a dry run.
-    pub would_refuse: Volume,
+    pub would_refuse: Load,
 }
 
 /// Some messages and their size.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Volume {
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub struct Load {
     /// The number of messages.
     pub messages: u64,
     /// Their bytes, at most `u64::MAX`.
     pub bytes: u64,
+}
+
+impl Load {
+    /// The sum of both.
+    pub fn plus(self, more: Self) -> Self {
+        self.join(more, u64::saturating_add)
+    }
+
+    /// What was added after an earlier reading.
+    pub fn since(self, earlier: Self) -> Self {
+        self.join(earlier, u64::saturating_sub)
+    }
+
+    /// Combines each figure with its counterpart.
+    pub fn join(self, other: Self, join: fn(u64, u64) -> u64) -> Self {
+        Self {
+            messages: join(self.messages, other.messages),
+            bytes: join(self.bytes, other.bytes),
+        }
+    }
 }
 
 /// What has set a limit.
@@ -325,8 +346,8 @@ impl VolumeCounter {
             .try_update(Relaxed, Relaxed, |sum| Some(sum.saturating_add(size)));
     }
 
-    fn read(&self) -> Volume {
-        Volume {
+    fn read(&self) -> Load {
+        Load {
             messages: self.messages.load(Relaxed),
             bytes: self.bytes.load(Relaxed),
         }

@@ -1,6 +1,6 @@
 //! The kinds of selectors, and sets of them.
 //!
-//! To add a kind, add its variant here, and follow the compiler.
+//! To add a kind, add its variant here and its field to [`Identity`](crate::Identity), and follow the compiler.
 
 use std::ops::{BitAnd, BitOr, Not};
 

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use policy::{ClientRule, Direction, Mode, Policy, Quota, QuotaKind, RuleLabel, RuleUsage, Volume};
+use policy::{ClientRule, Direction, Mode, Policy, Quota, QuotaKind, RuleLabel, RuleUsage};
 use serde_json::json;
 
 use crate::services::Services;
 use crate::services::blocking::{BlockingError, run_blocking};
 use crate::services::brokers::{RepeatedCut, RuleUse};
 use crate::services::names::without_signatures;
-use crate::services::traffic::{Load, ProblemKind, ProblemReport};
+use crate::services::traffic::{ProblemKind, ProblemReport};
 use crate::sockets::upstream::BrokerProbes;
 use crate::tools::report::collect::{Suggestion, make_report};
 use crate::tools::report::observed::{Observed, Oversized};
@@ -158,7 +158,6 @@ impl Facts {
 
     /// The first [`MAX_RULES`] rules, and the number of further ones. Those that were exceeded come first.
     fn rules(&self, policy: &Policy) -> (Vec<RuleReport>, usize) {
-        let volume = |Volume { messages, bytes }| Load { messages, bytes };
         let dated = self.services.dated_sizes();
         let size_rule = |usage: RuleUsage<'_>| RuleReport {
             rule: usage.limit.rule.clone(),
@@ -167,8 +166,8 @@ impl Facts {
             limit: usage.limit.size.0,
             has_applied: usage.has_applied,
             largest: policy.largest_passed(usage.direction, &usage.limit.rule),
-            refused: volume(usage.refused),
-            would_refuse: volume(usage.would_refuse),
+            refused: usage.refused,
+            would_refuse: usage.would_refuse,
             sizes: dated
                 .get(&usage.limit.rule.name().to_string())
                 .filter(|_| usage.has_applied)

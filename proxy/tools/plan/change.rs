@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::Path;
 use std::sync::Arc;
 
-use policy::{Direction, Limit, PolicySpec, Rule, RuleLabel, Selector};
+use policy::{Direction, Limit, PolicySpec, Quota, Rule, RuleLabel, Selector};
 
 use crate::services::names::without_signatures;
 use crate::services::traffic::sizes::replay::Judge;
@@ -117,6 +117,22 @@ impl CompiledLimits {
         rules
             .map(|it| (it.selectors(), it.limit().size.0))
             .collect()
+    }
+
+    pub(super) fn quotas(&self) -> impl Iterator<Item = &Quota> {
+        let all = self.judge.policy().quotas().into_iter();
+        all.flat_map(|quotas| quotas.usage().map(|(quota, _)| quota))
+    }
+
+    /// The rules that may refuse, deny, delay or hold.
+    pub(super) fn all_rules(&self) -> impl Iterator<Item = &RuleLabel> {
+        let sizes = self.rules.sent.iter().chain(&self.rules.received);
+        let denials = self.spec.denied.iter().map(|denial| &denial.rule);
+        let quotas = self.quotas().map(|quota| &quota.rule);
+        sizes
+            .map(|it| &it.limit().rule)
+            .chain(denials)
+            .chain(quotas)
     }
 
     pub(super) fn is_dry_run(&self) -> bool {

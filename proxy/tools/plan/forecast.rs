@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use super::change::{NewFile, PlannedChange};
 use super::denied::{self, DeniedClient};
 use super::edits::{FlagEdit, edits};
-use super::hidden::{Doubts, HiddenMessages, MASKED, Reach, compare};
+use super::hidden::{Doubts, HiddenMessages, MASKED, Reach, UNRECORDED, compare};
 use super::outranked::{self, Outranking};
 use super::{caveats, quotas};
 use crate::services::traffic::sizes::replay::sightings;
@@ -311,7 +311,12 @@ impl<'a> Forecast<'a> {
             self.notes.extend(self.short_watch.clone());
         }
 
-        self.doubts.extend(quotas::doubts(change));
+        self.doubts.extend(quotas::doubts(change, observed));
+        for rule in change.then.all_rules().filter(|it| Note::lacks_kind_of(it)) {
+            self.doubts.insert(format!("{rule} {UNRECORDED}."));
+            self.unknown_rules
+                .extend(self.unmatched_rules.take(&**rule));
+        }
         self.doubts
             .extend(caveats::about_counting(change).map(String::from));
         for class in observed

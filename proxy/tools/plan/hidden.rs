@@ -408,11 +408,7 @@ fn reason(lowering: &Lowering<'_>, class: &SizeClass, messages: &PartlyKnown<'_>
             Selector::User(_) | Selector::Group(_) | Selector::Vhost(_) if messages.has_aliases => {
                 Some("may match a further name of a client, such as the subject of a token")
             }
-            _ if !class.largest.known().has(selector.kind())
-                && selector.kind() != SelectorKind::Group =>
-            {
-                Some("may match a name that is not recorded")
-            }
+            _ if !class.largest.known().has(selector.kind()) => Some(UNRECORDED),
             _ => Some(MERGED),
         });
 
@@ -423,6 +419,7 @@ fn reason(lowering: &Lowering<'_>, class: &SizeClass, messages: &PartlyKnown<'_>
 }
 
 pub(super) const MASKED: &str = "may match the hidden part of a masked name";
+pub(super) const UNRECORDED: &str = "may match a name that is not recorded";
 const MERGED: &str = "may be among the senders that a full table has merged";
 /// Up to this uptime, the sums of the last day count all messages.
 const COUNTED: Duration = Duration::from_secs(23 * 60 * 60);

@@ -4,16 +4,17 @@
 
 use std::collections::{HashMap, HashSet};
 
-use policy::{Quota, RuleLabel};
+use policy::{Quota, RuleLabel, Share};
 
-use super::change::{CompiledLimits, PlannedChange};
+use super::change::PlannedChange;
+use crate::tools::report::observed::Observed;
 
 /// The reason for each rule whose change may restrain a client that is free today.
-pub(super) fn doubts(change: &PlannedChange) -> Vec<String> {
+pub(super) fn doubts(change: &PlannedChange, observed: &[&Observed]) -> Vec<String> {
     let PlannedChange { now, then, .. } = change;
     let ends_dry_run = now.is_dry_run() && !then.is_dry_run();
-    let old = Vec::from_iter(quotas(now).filter(|_| !ends_dry_run));
-    let new = Vec::from_iter(quotas(then));
+    let old = Vec::from_iter(now.quotas().filter(|_| !ends_dry_run));
+    let new = Vec::from_iter(then.quotas());
     let [old_places, new_places] = [&old, &new].map(|all| {
         // Of two rules with the same selectors, the first one applies.
         let places = all.iter().enumerate().rev();
@@ -22,6 +23,7 @@ pub(super) fn doubts(change: &PlannedChange) -> Vec<String> {
     let limiting = || new.iter().filter(|quota| quota.amount > 0);
 
     let widened = change.widened_rules(limiting().map(|quota| &quota.rule));
+    let joined = joined_rules(change, observed);
     let mut doubts = Vec::new();
     let mut latest_place = HashMap::new();
     for quota in limiting() {
@@ -30,7 +32,8 @@ pub(super) fn doubts(change: &PlannedChange) -> Vec<String> {
         let has_moved = place.is_some_and(|at| latest_place.insert(quota.kind, at) > Some(at));
         let is_kept =
             (place.and_then(|&at| old.get(at))).is_some_and(|old| permits_as_much(quota, old));
-        if !is_kept || has_moved || widened.contains(&*quota.rule) {
+        if !is_kept || has_moved || widened.contains(&*quota.rule) || joined.contains(&*quota.rule)
+        {
             doubts.push(doubt("", &quota.rule));
         }
     }
@@ -46,9 +49,30 @@ pub(super) fn doubts(change: &PlannedChange) -> Vec<String> {
     doubts
 }
 
-fn quotas(limits: &CompiledLimits) -> impl Iterator<Item = &Quota> {
-    let all = limits.judge.policy().quotas().into_iter();
-    all.flat_map(|quotas| quotas.usage().map(|(quota, _)| quota))
+/// The rules under which an observed client comes anew. Even a size rule can cause that, because the vhost of an MQTT
+/// client depends on the vhosts that the lines name.
+fn joined_rules<'c>(change: &'c PlannedChange, observed: &[&Observed]) -> HashSet<&'c str> {
+    let mut joined = HashSet::new();
+    for note in observed.iter().flat_map(|process| process.notes()) {
+        let names = note.names_with(note.identity());
+        let [now, then] = [&change.now, &change.then].map(|limits| {
+            let policy = limits.judge.policy();
+            let mut shares = policy.shares(&names.own, names.syntax);
+            shares.extend(names.others.iter().flat_map(|it| policy.further_shares(it)));
+            shares
+        });
+
+        for Share { quota, owner } in then {
+            let is_same = |old: &Share<'_>| {
+                (old.quota.kind, old.quota.rule.selectors(), &old.owner)
+                    == (quota.kind, quota.rule.selectors(), &owner)
+            };
+            if !now.iter().any(is_same) {
+                joined.insert(&*quota.rule);
+            }
+        }
+    }
+    joined
 }
 
 /// Whether neither the burst nor the rate is lower.

@@ -484,3 +484,17 @@ fn a_rate_or_a_connection_limit_causes_doubt_unless_it_permits_as_much_as_today(
         assert_eq!(has_doubt, is_doubtful, "{file}");
     }
 }
+
+#[test]
+fn a_size_rule_that_moves_a_client_into_another_vhost_causes_doubt_about_its_rate() {
+    const RATE: &str = "--rate vhost:/=1msg/s\n--max-message-size 1Mi\n";
+    let mut site = TestSite::new(&format!("{RATE}--limit vhost:eu.example.com=1Mi"));
+    let names = ["eu.example.com", "cam", "c"];
+    site.pass(names, policy::Direction::ToBroker, "t", &[200_000]);
+    let doubts = with_forecast(&site.node, RATE, |it| it.doubts.clone());
+    let doubt = doubts.first().unwrap();
+    assert!(
+        doubt.starts_with("--rate vhost:/=1msg/s may delay"),
+        "{doubt}"
+    );
+}

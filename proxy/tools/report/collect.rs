@@ -18,10 +18,11 @@ use super::observed::{Observed, Oversized};
 use super::rows::Rows;
 use super::timeline::{TrafficRate, slots};
 use super::{
-    ClientName, Count, DirectionReport, IdsReport, MessageReport, OtherLimit, OtherRefusal,
-    OtherRefusals, OversizedReport, Report,
+    ClientName, DirectionReport, IdsReport, MessageReport, OtherLimit, OtherRefusal, OtherRefusals,
+    OversizedReport, Report,
 };
 use crate::services::names::ClientKey;
+use crate::services::traffic::Count;
 use crate::services::traffic::sizes::replay::Judge;
 use crate::services::traffic::{
     ByDirection, ClientRow, ClientSums, Figures, Latest, MOST_CLIENTS, MOST_MESSAGES, Note,

@@ -16,7 +16,7 @@ use super::search::{FoundBy, Search};
 use super::selector::RowSelector;
 use super::timeline::{SlotReport, TrafficRate};
 use crate::services::traffic::{
-    ByDirection, Latest, Load, Outdated, ProblemReport, RuleSizes, Tally,
+    ByDirection, Count, Latest, Load, Outdated, ProblemReport, RuleSizes,
 };
 use crate::tools::shared::text::json_text;
 
@@ -181,35 +181,6 @@ pub(crate) struct ClientDirection {
     /// Its messages.
     #[serde(flatten)]
     pub(crate) latest: Latest<Count>,
-}
-
-/// Numbers of messages.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Count {
-    /// All messages.
-    pub(crate) messages: u64,
-    /// Their bytes.
-    pub(crate) bytes: u64,
-    /// Those over their limit.
-    pub(crate) refused: u64,
-}
-
-impl Count {
-    pub(crate) fn plus(self, more: Self) -> Self {
-        Self {
-            messages: self.messages.saturating_add(more.messages),
-            bytes: self.bytes.saturating_add(more.bytes),
-            refused: self.refused.saturating_add(more.refused),
-        }
-    }
-
-    pub(crate) fn of(tally: Tally) -> Self {
-        Self {
-            messages: tally.messages,
-            bytes: tally.bytes,
-            refused: tally.over_limit,
-        }
-    }
 }
 
 /// All messages in one direction.

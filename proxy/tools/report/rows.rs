@@ -15,8 +15,9 @@ use super::collect::{Reporter, count, name};
 use super::marks::{NO_USER, are_several};
 use super::selector::SelectorWriter;
 use super::timeline::TrafficRate;
-use super::{ClientDirection, ClientName, Count, GroupDirection, GroupReport};
+use super::{ClientDirection, ClientName, GroupDirection, GroupReport};
 use crate::services::names::without_signatures;
+use crate::services::traffic::Count;
 use crate::services::traffic::{
     Busiest, ClientRow, Figures, Latest, Load, LoginFigures, MAX_USERS, MOST_CLIENTS, Note, Peaks,
     Recent, Returning, Sighting, UserSums,
@@ -323,7 +324,7 @@ impl Usage {
     fn of_user(user: &UserSums) -> Self {
         Self {
             peaks: user.peaks.clone(),
-            counts: user.counts.map(Count::of),
+            counts: user.counts,
             busiest: Some(user.busiest),
             recent: user.recent,
         }

@@ -5,10 +5,10 @@ use std::net::IpAddr;
 use policy::Direction;
 use serde::{Deserialize, Serialize};
 
-use super::Count;
 use super::collect::name;
 use super::marks::NO_USER;
 use super::search::FoundBy;
+use crate::services::traffic::Count;
 use crate::services::traffic::{Latest, Load, Loads, MOST_CLIENTS, Party, Slot, TimelineCopy};
 
 /// The forwarded messages, as an average of about the last ten seconds.
@@ -119,8 +119,8 @@ fn slot(slot: &Slot, timeline: &TimelineCopy, clients: usize) -> SlotReport {
         age_seconds: age.as_secs(),
         began_at: timeline.clock.seconds_at(slot.began),
         seconds: (age.min(slot.length).as_secs_f64().ceil() as u64).max(1),
-        sent: Count::of(slot.totals.sent),
-        received: Count::of(slot.totals.received),
+        sent: slot.totals.sent,
+        received: slot.totals.received,
         senders,
         receivers,
     }

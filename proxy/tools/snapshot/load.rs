@@ -15,9 +15,9 @@ use tokio::time::Instant;
 use super::format::{self, Spans, Ways};
 use crate::services::names::{ClientKey, bounded};
 use crate::services::traffic::{
-    ClientRow, ClientSums, DatedSize, EarlierStarts, Figures, Latest, Load, MAX_IDS, MAX_LINKED,
-    MAX_OF_KIND, MAX_SHARERS, NamedRefusal, Note, NotedMessage, Peaks, ProblemReport, RuleSizes,
-    Sighting, SizeClass, Sums, Tally, UserSums,
+    ClientRow, ClientSums, Count, DatedSize, EarlierStarts, Figures, Latest, Load, MAX_IDS,
+    MAX_LINKED, MAX_OF_KIND, MAX_SHARERS, NamedRefusal, Note, NotedMessage, Peaks, ProblemReport,
+    RuleSizes, Sighting, SizeClass, Sums, UserSums,
 };
 use crate::tools::report::RuleReport;
 use crate::tools::report::observed::{Observed, Oversized};
@@ -122,10 +122,10 @@ impl Loader<'_> {
     }
 
     fn user(&self, user: format::User) -> UserSums {
-        let tally = |it: format::Count| Tally {
+        let tally = |it: format::Count| Count {
             messages: count(it.messages),
             bytes: it.bytes,
-            over_limit: count(it.over_limit),
+            refused: count(it.over_limit),
         };
         let Spans { hour, day } = user.counts;
         let spans = |hour, day| Latest { hour, day }.map(tally);

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use super::format::{self, Spans, Ways};
 use crate::services::names::{ClientKey, without_signatures};
 use crate::services::traffic::{
-    Figures, Latest, Load, Note, NotedMessage, Peaks, ProblemReport, SizeClass, Sums, Tally,
+    Count, Figures, Latest, Load, Note, NotedMessage, Peaks, ProblemReport, SizeClass, Sums,
 };
 use crate::settings::config::differs_on_disk;
 use crate::tools::report::RuleReport;
@@ -128,11 +128,11 @@ pub(super) fn limits(policy: &Policy) -> format::Limits {
 }
 
 /// The format has these by span first, unlike all other figures.
-fn counts(Figures { sent, received }: Figures<Tally>) -> Spans<Ways<format::Count>> {
-    let stored = |it: Tally| format::Count {
+fn counts(Figures { sent, received }: Figures<Count>) -> Spans<Ways<format::Count>> {
+    let stored = |it: Count| format::Count {
         messages: it.messages,
         bytes: it.bytes,
-        over_limit: it.over_limit,
+        over_limit: it.refused,
     };
     Spans {
         hour: Ways::of([sent.hour, received.hour], stored),

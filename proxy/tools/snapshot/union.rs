@@ -20,7 +20,7 @@ use super::format::{Limits, Snapshot, Source};
 use super::load::{Loader, UNDATED, count, text};
 use super::{SnapshotFile, restarts};
 use crate::services::traffic::{
-    self, Busiest, ClientRow, Figures, Load, ProblemKind, ProblemReport, Sums, Tally, UserSums,
+    self, Busiest, ClientRow, Count, Figures, Load, ProblemKind, ProblemReport, Sums, UserSums,
 };
 use crate::settings::config::limits_file::settings_of;
 use crate::tools::report::observed::Observed;
@@ -301,10 +301,10 @@ fn add_client(row: &mut ClientRow, other: &ClientRow) {
 }
 
 fn add_user(user: &mut UserSums, other: &UserSums) {
-    user.counts = user.counts.join(other.counts, |one, other| Tally {
+    user.counts = user.counts.join(other.counts, |one, other| Count {
         messages: count(one.messages + other.messages),
         bytes: one.bytes.saturating_add(other.bytes),
-        over_limit: count(one.over_limit + other.over_limit),
+        refused: count(one.refused + other.refused),
     });
     user.busiest = busier(user.busiest, other.busiest);
     other.peaks.sightings().for_each(|it| user.peaks.add(it));

@@ -7,7 +7,7 @@ pub(super) mod totals;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use gate::Meter;
-use policy::Direction;
+use policy::{Direction, Load};
 use serde::{Deserialize, Serialize};
 
 use self::histogram::plausible;
@@ -32,19 +32,22 @@ pub(crate) struct Latest<T> {
 }
 
 /// Some messages.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Tally<T = u64> {
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Count<T = u64> {
     pub(crate) messages: T,
     pub(crate) bytes: T,
     /// Those of the messages that were over their limit.
-    pub(crate) over_limit: T,
+    pub(crate) refused: T,
 }
 
-/// Messages and their bytes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Load {
-    pub(crate) messages: u64,
-    pub(crate) bytes: u64,
+impl Count {
+    pub(crate) fn plus(self, more: Self) -> Self {
+        Self {
+            messages: self.messages.saturating_add(more.messages),
+            bytes: self.bytes.saturating_add(more.bytes),
+            refused: self.refused.saturating_add(more.refused),
+        }
+    }
 }
 
 pub(crate) type Loads = ByDirection<Load>;
@@ -99,23 +102,6 @@ impl SharedLoads {
 
     pub(super) fn take(&self) -> Loads {
         Loads::new(|direction| self.of(direction).take())
-    }
-}
-
-impl Load {
-    pub(crate) fn plus(self, more: Self) -> Self {
-        self.join(more, u64::saturating_add)
-    }
-
-    pub(super) fn since(self, earlier: Self) -> Self {
-        self.join(earlier, u64::saturating_sub)
-    }
-
-    fn join(self, other: Self, join: fn(u64, u64) -> u64) -> Self {
-        Self {
-            messages: join(self.messages, other.messages),
-            bytes: join(self.bytes, other.bytes),
-        }
     }
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use gate::RefusedIds;
 use policy::{
     AddressSyntax, Alias, ByteSize, ClientNames, Direction, Identity, JudgedMessage, KindSet,
-    Limit, Limits, Policy, SelectorKind, SetBy, VerdictKind,
+    Limit, Limits, Policy, RuleLabel, SelectorKind, SetBy, VerdictKind,
 };
 
 use crate::services::names::{ConnectionFields, LONGEST, bounded, is_altered};
@@ -96,6 +96,12 @@ pub(crate) struct Note {
 }
 
 impl Note {
+    /// The kinds of selectors that can be tried on a note. Add a kind only once notes and snapshots have its name.
+    const KINDS: KindSet = {
+        use SelectorKind::*;
+        KindSet::of(&[Peer, Address, Client, User, Group, Vhost])
+    };
+
     pub(crate) fn new(sample: SampledMessage, fields: &ConnectionFields<'_>, reloads: u32) -> Self {
         let (direction, size) = (sample.direction, sample.size);
         let is_masked = || fields.identity.user.is_some_and(policy::is_masked);
@@ -194,19 +200,24 @@ impl Note {
         }
     }
 
-    /// The kinds of names that [`Note::identity`] has as rules have seen them. A rule for another kind causes doubt.
+    /// Whether a rule has a kind of selector for which notes have no name. The tools cannot tell whom it matches.
+    pub(crate) fn lacks_kind_of(rule: &RuleLabel) -> bool {
+        let mut selectors = rule.selectors().iter();
+        selectors.any(|selector| !Self::KINDS.has(selector.kind()))
+    }
+
+    /// The kinds of names that [`Note::identity`] has as rules have seen them.
     pub(crate) fn known(&self) -> KindSet {
         let who = self.identity();
         // The policy itself knows which rules may match a masked name.
-        let is_known = |name: &str| !is_altered(name) || policy::is_masked(name);
-        KindSet::with(|kind| match kind {
-            SelectorKind::Peer => true,
-            SelectorKind::Client => who.client.is_none_or(is_known),
-            SelectorKind::User => who.user.is_none_or(is_known),
-            SelectorKind::Vhost => !who.vhost.is_some_and(is_altered),
-            // These are no names that a client sends.
-            SelectorKind::Address | SelectorKind::Group => false,
-        })
+        let is_hidden = |name: &str| is_altered(name) && !policy::is_masked(name);
+        let altered = KindSet::with(|kind| match kind {
+            SelectorKind::Client => who.client.is_some_and(is_hidden),
+            SelectorKind::User => who.user.is_some_and(is_hidden),
+            SelectorKind::Vhost => who.vhost.is_some_and(is_altered),
+            _ => false,
+        });
+        Self::KINDS & !altered
     }
 
     /// The kinds of names that it has in common with another note.

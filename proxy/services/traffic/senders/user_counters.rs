@@ -9,9 +9,9 @@ use policy::Direction;
 use super::row_history::RowReading;
 use crate::services::traffic::figures::SharedLoads;
 use crate::services::traffic::figures::histogram::plausible;
-use crate::services::traffic::{ByDirection, Load, Loads, Tally};
+use crate::services::traffic::{ByDirection, Count, Load, Loads};
 
-pub(super) type Counts<T = u64> = ByDirection<Tally<T>>;
+pub(super) type Counts<T = u64> = ByDirection<Count<T>>;
 
 /// Where a connection counts: in the row of its user, or for itself while there is none. None before the first message.
 #[derive(Debug, Default)]
@@ -50,7 +50,7 @@ impl UserCounters {
                         || doubles(messages_before, messages, MIN_DOUBLED_MESSAGES);
                 }
                 if over != 0 {
-                    tally.over_limit.fetch_add(over, Relaxed);
+                    tally.refused.fetch_add(over, Relaxed);
                 }
             }
         }
@@ -109,7 +109,7 @@ impl Counters {
             let (sum, own) = (row.counts.of(direction), counts.of(direction));
             sum.messages.fetch_add(own.messages, Relaxed);
             sum.bytes.fetch_add(own.bytes, Relaxed);
-            sum.over_limit.fetch_add(own.over_limit, Relaxed);
+            sum.refused.fetch_add(own.refused, Relaxed);
         }
     }
 
@@ -144,10 +144,10 @@ impl Counters {
     fn map(&self, read: impl Fn(&AtomicU64) -> u64) -> Counts {
         Counts::new(|direction| {
             let tally = self.counts.of(direction);
-            Tally {
+            Count {
                 messages: read(&tally.messages),
                 bytes: read(&tally.bytes),
-                over_limit: read(&tally.over_limit),
+                refused: read(&tally.refused),
             }
         })
     }

@@ -19,7 +19,7 @@ use crate::services::traffic::figures::histogram::plausible;
 use crate::services::traffic::figures::history::{History, Period, may_cover};
 use crate::services::traffic::intake::sampler::RENEWAL;
 use crate::services::traffic::timeline::{Displaced, Party, Ranked};
-use crate::services::traffic::{Figures, Load, Note, Peaks, Sighting, Tally};
+use crate::services::traffic::{Count, Figures, Load, Note, Peaks, Sighting};
 
 /// The listed users. Clients without a user name share the empty name.
 #[derive(Debug, Default)]
@@ -60,7 +60,7 @@ struct ListedUser {
 pub(crate) struct UserSums {
     pub(crate) name: String,
     pub(crate) peaks: Peaks,
-    pub(crate) counts: Figures<Tally>,
+    pub(crate) counts: Figures<Count>,
     pub(crate) busiest: Busiest,
     pub(crate) recent: Recent,
 }
@@ -82,7 +82,7 @@ impl ListedUser {
         self.handicap.plus(self.counters.loads().total())
     }
 
-    fn latest(&self) -> Figures<Tally> {
+    fn latest(&self) -> Figures<Count> {
         let (now, earliest) = (self.counters.read(), self.counts_before.earliest());
         Figures::new(|direction| {
             earliest.map(|earlier| since(*earlier.of(direction), *now.of(direction)))
@@ -90,11 +90,11 @@ impl ListedUser {
     }
 }
 
-fn since(earlier: Tally, now: Tally) -> Tally {
-    Tally {
+fn since(earlier: Count, now: Count) -> Count {
+    Count {
         messages: now.messages.wrapping_sub(earlier.messages),
         bytes: now.bytes.wrapping_sub(earlier.bytes),
-        over_limit: now.over_limit.wrapping_sub(earlier.over_limit),
+        refused: now.refused.wrapping_sub(earlier.refused),
     }
 }
 

@@ -54,14 +54,15 @@ impl Judge {
         let found = note.limit_under(&self.policy);
         // A rule that has matched something that the note lacks still matches it.
         let applied = &note.rule;
-        let lacks_address = note.lacks_address() && applied.has_address();
+        let lacks_name =
+            note.lacks_address() && applied.has_address() || Note::lacks_kind_of(applied);
         let lacks_alias = note.aliases.is_none() && !note.is_verified;
-        if (lacks_address || lacks_alias) && applied.rank() > found.rule.rank() {
+        if (lacks_name || lacks_alias) && applied.rank() > found.rule.rank() {
             // The rule for an alias can only lower the limit.
             let is_lower = |rule: &Limit| rule.size.0 > 0 && found.allows(rule.size.0);
             if let Some(rule) = self
                 .rule_like(applied.name())
-                .filter(|rule| lacks_address || is_lower(rule))
+                .filter(|rule| lacks_name || is_lower(rule))
             {
                 return rule.clone();
             }

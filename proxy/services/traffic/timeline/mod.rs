@@ -20,7 +20,7 @@ pub(super) use visitors::{Visit, Visitors};
 use self::clock::WallClock;
 use super::figures::history::{Period, Sums};
 use super::senders::row_history::LastSeconds;
-use super::{ByDirection, Latest, Loads, Tally};
+use super::{ByDirection, Count, Latest, Loads};
 
 #[derive(Debug, Default)]
 pub(super) struct Timeline {
@@ -48,7 +48,7 @@ pub(crate) struct Slot {
     pub(crate) began: Duration,
     /// Its length once it has ended.
     pub(crate) length: Duration,
-    pub(crate) totals: ByDirection<Tally>,
+    pub(crate) totals: ByDirection<Count>,
     pub(crate) forwarded: Loads,
     pub(crate) busy: Rankings,
 }
@@ -202,10 +202,10 @@ impl Track {
     ) -> Slot {
         let [sent, received] = all.sums;
         let [sent_before, received_before] = self.before.sums;
-        let tally = |sums: Sums| Tally {
+        let tally = |sums: Sums| Count {
             messages: sums.messages(),
             bytes: sums.bytes,
-            over_limit: sums.refused,
+            refused: sums.refused,
         };
 
         let whole = slot_length(period);

@@ -6,12 +6,13 @@ use policy::Direction;
 
 use super::sheet::Sheet;
 use crate::services::names::without_signatures;
+use crate::services::traffic::Count;
 use crate::settings::cli::counted;
 use crate::tools::report::attention::{Attention, RowIndex};
 use crate::tools::report::links::{indexes, is_row_of, linked};
 use crate::tools::report::selector::RowSelector;
 use crate::tools::report::timeline::SlotReport;
-use crate::tools::report::{Count, GroupDirection, GroupReport, RuleReport};
+use crate::tools::report::{GroupDirection, GroupReport, RuleReport};
 use crate::tools::shared::text::{Heading, age, bytes, count, exact_limit};
 use crate::tools::top::headings::{FROM, USERS, VHOST, WHO};
 use crate::tools::top::query::{Measure, Span};

@@ -7,8 +7,9 @@ use policy::Direction;
 use super::{
     Listing, Row, Subject, TableScope, Tone, bound, byte_rate, dated, listed, message_rate, share,
 };
+use crate::services::traffic::Count;
 use crate::settings::cli::counted;
-use crate::tools::report::{AddressReport, Count, GroupReport};
+use crate::tools::report::{AddressReport, GroupReport};
 use crate::tools::shared::text::{Heading, bytes, count};
 use crate::tools::top::headings::*;
 use crate::tools::top::query::{Measure, Sort, Span};
