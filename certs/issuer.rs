@@ -169,11 +169,11 @@ const ALGORITHMS: [(SignatureScheme, AlgorithmIdentifier); 5] = [
 ];
 const VERSION_3: u8 = 2;
 /// How far the clock of the broker may be behind.
-const CLOCK_SKEW: Duration = Duration::from_secs(5 * 60);
+const CLOCK_SKEW: Duration = Duration::from_mins(5);
 /// How long a certificate is valid after it is issued.
-const VALIDITY: Duration = Duration::from_secs(55 * 60);
+const VALIDITY: Duration = Duration::from_mins(55);
 /// How long it is presented.
-const REUSE: Duration = Duration::from_secs(30 * 60);
+const REUSE: Duration = Duration::from_mins(30);
 /// The number of certificates that are kept, and the length of each.
 const MAX_CACHED: usize = 1024;
 const MAX_CACHED_LEN: usize = 2048;

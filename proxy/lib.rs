@@ -19,7 +19,7 @@
 //! std::thread::spawn(move || sidecar.run());
 //! let client = std::net::TcpStream::connect(address)?;
 //! # let mut client = client;
-//! # client.set_read_timeout(Some(std::time::Duration::from_secs(180)))?;
+//! # client.set_read_timeout(Some(std::time::Duration::from_mins(3)))?;
 //! # client.write_all(b"\x10\x0E\0\x04MQTT\x05\x02\0\0\0\0\x01c")?;
 //! # let (mut broker, _) = listener.accept()?;
 //! # broker.read_exact(&mut [0; 16])?;

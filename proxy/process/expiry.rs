@@ -138,7 +138,7 @@ fn log((role, lifetime): &Dated, now: SystemTime) {
 /// The role of revocation lists.
 const LIST: &str = "client-crl";
 /// The system's clock may be set while a timer runs.
-const MAX_SLEEP: Duration = Duration::from_secs(60);
+const MAX_SLEEP: Duration = Duration::from_mins(1);
 
 #[cfg(test)]
 #[test]

@@ -100,7 +100,7 @@ impl Services {
             self.refusals.flush(now, Flush::Due);
             self.traffic.begin_second(now, || self.metrics.sums());
             if now >= next_minute {
-                next_minute = now + Duration::from_secs(60);
+                next_minute = now + Duration::from_mins(1);
                 self.update_rules();
             }
             begin_log_second();

@@ -209,7 +209,7 @@ const HOLD: Duration = Duration::from_millis(100);
 const TIGHT_HOLD: Duration = Duration::from_secs(2);
 /// A busy broker may read nothing for many seconds, and further permits would only fill the memory meanwhile. But some
 /// brokers always have small windows, and their clients must not wait for ever.
-const BLOCKED_HOLD: Duration = Duration::from_secs(60);
+const BLOCKED_HOLD: Duration = Duration::from_mins(1);
 
 #[cfg(test)]
 #[test]

@@ -95,4 +95,4 @@ impl LogPause {
 }
 
 /// The shortest time between two log lines about the delays of one connection.
-const LOG_INTERVAL: Duration = Duration::from_secs(60);
+const LOG_INTERVAL: Duration = Duration::from_mins(1);

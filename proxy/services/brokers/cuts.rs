@@ -226,4 +226,4 @@ const MIN_REPEATED: u64 = 3;
 const MAX_SENDERS: usize = 128;
 const MAX_SHOWN: usize = 16;
 /// As long as sizegate's own refusals are listed.
-const KEPT: Duration = Duration::from_secs(60 * 60);
+const KEPT: Duration = Duration::from_hours(1);

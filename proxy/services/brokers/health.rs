@@ -316,7 +316,7 @@ const MAX_LEARNED: usize = 64;
 const MAX_SERVED: usize = 4 * MAX_LEARNED;
 /// The time without a client after which an unreachable original destination is forgotten, if another
 /// broker is reachable.
-const ABANDONED: Duration = Duration::from_secs(600);
+const ABANDONED: Duration = Duration::from_mins(10);
 
 #[cfg(test)]
 mod tests {

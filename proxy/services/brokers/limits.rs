@@ -393,4 +393,4 @@ const MAX_BY_USER: usize = 128;
 /// An operator who has mended these learns of the others then.
 const MAX_RULES: usize = 8;
 /// As long as sizegate's own refusals are listed.
-const REFUSAL_KEPT: Duration = Duration::from_secs(60 * 60);
+const REFUSAL_KEPT: Duration = Duration::from_hours(1);

@@ -97,7 +97,7 @@ async fn a_conflict_ends_with_its_rule_its_broker_or_its_hour() {
         limits.follow(&policy(file));
         assert_eq!(limits.conflicts().len(), conflicts, "{file}");
     }
-    tokio::time::advance(Duration::from_secs(3_600)).await;
+    tokio::time::advance(Duration::from_hours(1)).await;
     assert_eq!(limits.conflicts().len(), 1);
     limits.forget("b:1");
     assert_eq!(limits.conflicts().len(), 0);

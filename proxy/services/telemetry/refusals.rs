@@ -427,7 +427,7 @@ impl RefusalLine {
 
 const FIRST_PAUSE_OF_DROPS: Duration = Duration::from_secs(1);
 /// The time over which the refusals for one client and address are counted.
-pub(super) const INTERVAL: Duration = Duration::from_secs(60);
+pub(super) const INTERVAL: Duration = Duration::from_mins(1);
 /// The lines of their own that the messages of one entry get in that time, if their ids differ.
 const MIN_ID_LINES: usize = 16;
 /// An entry gets further lines until its client has had so many. That is a small part of the rate for all lines.

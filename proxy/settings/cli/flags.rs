@@ -299,7 +299,7 @@ declare_flags! {
 
     /// how often to check the limits file and all TLS files, and reload them after a change; 0s reloads only
     /// after SIGHUP [default: 1m]
-    #[argh(option, arg_name = "DURATION", default = "Duration::from_secs(60)", from_str_fn(values::duration))]
+    #[argh(option, arg_name = "DURATION", default = "Duration::from_mins(1)", from_str_fn(values::duration))]
     reload_interval: Duration,
 
     /// an existing folder in which sizegate keeps the sizes that it has seen, so that suggest, plan and top

@@ -305,7 +305,7 @@ const MIN_CUT_PAUSE: Duration = Duration::from_millis(2);
 /// The checks end at this pause. By then, a broker that stops has closed its port.
 const MAX_CUT_PAUSE: Duration = Duration::from_secs(2);
 /// The shortest time between two TLS handshakes with a reachable broker.
-const HANDSHAKE_PAUSE: Duration = Duration::from_secs(60);
+const HANDSHAKE_PAUSE: Duration = Duration::from_mins(1);
 /// The pause between two handshakes with a broker whose port is open, but with which TLS has failed.
 const FAILED_HANDSHAKE_PAUSE: Duration = Duration::from_secs(5);
 /// The time for a broker's alert after the handshake.

@@ -422,7 +422,7 @@ pub(super) const MASKED: &str = "may match the hidden part of a masked name";
 pub(super) const UNRECORDED: &str = "may match a name that is not recorded";
 const MERGED: &str = "may be among the senders that a full table has merged";
 /// Up to this uptime, the sums of the last day count all messages.
-const COUNTED: Duration = Duration::from_secs(23 * 60 * 60);
+const COUNTED: Duration = Duration::from_hours(23);
 /// One doubt decides the verdict, and each further one costs a search of all rules.
 const MAX_DOUBTS: usize = 64;
 /// The most new rules for which an outranking one is searched.

@@ -340,14 +340,14 @@ fn an_earlier_address_is_in_doubt_under_since_and_forgotten_at_a_restart() {
     let mut site = TestSite::new("");
     send_from(&mut site, "camera", [1, 2, 1]);
     let snapshots = Snapshots::of_answer(&site.node.0.snapshot()).unwrap();
-    let text = planned(&snapshots.processes(Some(Duration::from_secs(60))), RULE);
+    let text = planned(&snapshots.processes(Some(Duration::from_mins(1))), RULE);
     assert!(!text.contains("NEWLY DENIED"), "{text}");
     assert!(text.contains("may match an earlier IP address"), "{text}");
 
     // The doubt remains beside another client that the rule certainly denies.
     send_from(&mut site, "other", [2]);
     let snapshots = Snapshots::of_answer(&site.node.0.snapshot()).unwrap();
-    let processes = snapshots.processes(Some(Duration::from_secs(60)));
+    let processes = snapshots.processes(Some(Duration::from_mins(1)));
     for (rule, has_doubt) in [(RULE, true), ("--deny client:camera", false)] {
         let text = planned(&processes, rule);
         assert!(text.contains("NEWLY DENIED"), "{text}");

@@ -134,6 +134,6 @@ pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// The check after this pause still saves a new size within a minute.
 pub(super) const MIN_PAUSE: Duration = Duration::from_secs(45);
 /// Dates and the watched time are not worth more writes to an SD card.
-const MAX_PAUSE: Duration = Duration::from_secs(60 * 60);
+const MAX_PAUSE: Duration = Duration::from_hours(1);
 /// The heap that a snapshot of full tables takes for a moment.
 const SAVE_MEMORY: usize = 5 << 20;

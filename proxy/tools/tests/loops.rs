@@ -11,7 +11,7 @@ use super::site::TestSite;
 use crate::tools::top::screen::tests::Desk;
 
 const BRIEF: Duration = Duration::from_secs(1);
-const LONG: Duration = Duration::from_secs(3_600);
+const LONG: Duration = Duration::from_hours(1);
 
 /// The connections that end in one second, each with its id, its host and its length.
 type Script = fn(u64) -> Vec<(String, u8, Duration)>;

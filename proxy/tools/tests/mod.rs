@@ -32,7 +32,7 @@ use crate::services::traffic::tests::fields_of;
 use crate::settings::config::limits_file::settings_of;
 
 const PASSES: &str = "would still pass";
-const DAY: Duration = Duration::from_secs(86_400);
+const DAY: Duration = Duration::from_hours(24);
 const MONTH: Option<Duration> = Some(DAY.saturating_mul(30));
 
 /// One sizegate with lasting connections, and a plain list of all their messages.

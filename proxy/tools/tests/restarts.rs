@@ -97,7 +97,7 @@ async fn restarts_at_random_points_change_no_suggestion_and_no_largest_size() {
                 site.broker_limit = broker_limit;
                 site.relay(direction, &names, &address, size);
             }
-            tokio::time::advance(Duration::from_secs(60)).await;
+            tokio::time::advance(Duration::from_mins(1)).await;
 
             match dice.below(20) {
                 0 if changes_limits => {
@@ -171,7 +171,7 @@ async fn counts_and_metrics_begin_anew_and_todays_limits_judge_the_sizes() {
     let mut site = Site::new("--max-message-size 8Mi");
     site.send("report", "monthly", 5_000_000);
     site.send("flood", "junk", 9_000_000);
-    site.wait(Duration::from_secs(60)).await;
+    site.wait(Duration::from_mins(1)).await;
     site.restart("--max-message-size 1Mi");
 
     let report = site.report();

@@ -102,4 +102,4 @@ fn max_repeat_pause(guard: &Guard) -> Duration {
 /// A publisher that pauses for this long between the refusals of different messages is not in a loop.
 const MAX_PAUSE: Duration = Duration::from_secs(3);
 /// A publisher that retries one message may back off for minutes, and sends nothing else meanwhile.
-const MAX_REPEAT_PAUSE: Duration = Duration::from_secs(600);
+const MAX_REPEAT_PAUSE: Duration = Duration::from_mins(10);

@@ -119,7 +119,7 @@ async fn a_client_that_waits_for_its_broker_is_not_closed_until_it_ends() {
 /// A new client whose task has run once.
 fn enter(clients: &Arc<UnidentifiedClients>, number: u64) -> Handshake {
     let slot = UnidentifiedSlot::new(clients, number);
-    let mut client = Handshake::until(Instant::now() + Duration::from_secs(60), Some(slot));
+    let mut client = Handshake::until(Instant::now() + Duration::from_mins(1), Some(slot));
     assert!(!is_closed(&mut client));
     client
 }

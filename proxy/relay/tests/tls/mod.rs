@@ -184,4 +184,4 @@ pub(super) static CONFIGS: LazyLock<Configs> = LazyLock::new(|| {
 });
 
 /// More than any test needs. The paused clock skips idle time.
-const HOUR: Duration = Duration::from_secs(3_600);
+const HOUR: Duration = Duration::from_hours(1);

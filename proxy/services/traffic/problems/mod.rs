@@ -504,11 +504,11 @@ fn claimed_name(fields: &ConnectionFields<'_>) -> Option<String> {
 }
 
 /// A client that reconnects must not fill the log.
-const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 /// The most problems of one kind. With the longest texts, they take 11 KiB.
 pub(crate) const MAX_OF_KIND: usize = 16;
 /// The most ids, and the most addresses, that a denial counts. Their hashes take about 32 KiB.
 pub(crate) const MAX_COUNTED: usize = 1_000;
 /// The most clients that a problem tells from the others of their user. Their hashes take about 1 KiB.
 pub(crate) const MAX_LINKED: usize = 64;
-const KEPT: Duration = Duration::from_secs(60 * 60);
+const KEPT: Duration = Duration::from_hours(1);

@@ -263,7 +263,7 @@ pub(super) fn order(note: &Note) -> impl Ord {
 }
 
 /// A steady sender then always has a note within the hour of the metrics.
-const RECENT: Duration = Duration::from_secs(30 * 60);
+const RECENT: Duration = Duration::from_mins(30);
 /// Enough to tell a fleet from a few faulty devices.
 const MAX_SENDERS: usize = 8;
 /// Clients choose their original destinations, so these need a ceiling.

@@ -238,4 +238,4 @@ impl NotedMessages {
 pub(crate) const MOST_MESSAGES: usize = 32;
 /// An entry keeps the ids of this many messages.
 pub(crate) const MAX_IDS: usize = 16;
-const HOUR: Duration = Duration::from_secs(60 * 60);
+const HOUR: Duration = Duration::from_hours(1);

@@ -57,6 +57,6 @@ impl RuleSizes {
     }
 }
 
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DAY: Duration = Duration::from_hours(24);
 /// How long a message marks its rule as `near` or `too low`. A monthly job keeps its mark.
 pub(crate) const MARKED: Duration = DAY.saturating_mul(35);

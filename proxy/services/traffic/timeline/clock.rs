@@ -40,7 +40,7 @@ impl WallClock {
 
     /// The number of the clock's minute at an uptime. The minute of the start is 1.
     pub(crate) fn minute(self, uptime: Duration) -> u32 {
-        let before_start = self.part_of(Duration::from_secs(60), Duration::ZERO);
+        let before_start = self.part_of(Duration::from_mins(1), Duration::ZERO);
         ((before_start + uptime).as_secs() / 60) as u32 + 1
     }
 }

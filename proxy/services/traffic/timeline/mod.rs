@@ -225,8 +225,8 @@ impl Track {
 
 fn slot_length(period: Period) -> Duration {
     match period {
-        Period::Hour => Duration::from_secs(60),
-        Period::Day => Duration::from_secs(20 * 60),
+        Period::Hour => Duration::from_mins(1),
+        Period::Day => Duration::from_mins(20),
     }
 }
 

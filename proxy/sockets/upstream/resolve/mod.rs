@@ -323,6 +323,6 @@ const ANSWER_WAIT: Duration = Duration::from_millis(200);
 /// A slower name service counts as failing, because its clients would be close to the default `--connect-timeout`.
 const MAX_USUAL: Duration = Duration::from_millis(3_250);
 /// The longer an address is unconfirmed, the likelier another host has got it.
-const MAX_AGE: Duration = Duration::from_secs(60);
+const MAX_AGE: Duration = Duration::from_mins(1);
 /// More would fill the queue of a slow name service, until each of its answers came too late.
 const MAX_RUNNING: usize = 2;

@@ -195,4 +195,4 @@ impl Transaction {
 const IDLE_WAIT: Duration = Duration::from_secs(3);
 /// The wait for a client that is likely to commit: after a message for another consumer, or with a timer, as for a batch
 /// that is one message short. A close before that commit would undo the reject again and again.
-const BATCH_WAIT: Duration = Duration::from_secs(60);
+const BATCH_WAIT: Duration = Duration::from_mins(1);

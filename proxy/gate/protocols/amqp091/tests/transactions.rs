@@ -9,7 +9,7 @@ use crate::protocols::tests::support::escalations;
 /// Only a receive limit.
 const TERMS: Terms = Terms::DEFAULT.limits([0, 100]);
 const IDLE: Option<Duration> = Some(Duration::from_secs(3));
-const BATCH: Option<Duration> = Some(Duration::from_secs(60));
+const BATCH: Option<Duration> = Some(Duration::from_mins(1));
 /// The offset of that flag in a basic.deliver to a consumer with a name of one letter.
 const REDELIVERED_AT: usize = 21;
 

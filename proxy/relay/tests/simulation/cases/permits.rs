@@ -84,7 +84,7 @@ impl Device {
     /// The milliseconds until the broker has received these bytes; none after a timeout of a minute.
     async fn wait_for(&mut self, bytes: &[u8]) -> Option<u128> {
         let (began, mut read) = (Instant::now(), vec![0; bytes.len()]);
-        let reading = timeout(Duration::from_secs(60), self.broker.read_exact(&mut read));
+        let reading = timeout(Duration::from_mins(1), self.broker.read_exact(&mut read));
         reading.await.ok()?.unwrap();
         assert!(read == bytes, "other bytes than were sent");
         Some(began.elapsed().as_millis())

@@ -89,7 +89,7 @@ fn a_pause_between_two_messages_does_not_hide_a_full_window() {
         upload.now += round_trip / 32;
         upload.next_batch(0);
     }
-    upload.now += Duration::from_secs(60);
+    upload.now += Duration::from_mins(1);
     upload.next_batch(0);
     assert!(!upload.sizes.may_leave_unread(24 << 10));
 }
