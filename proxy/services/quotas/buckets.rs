@@ -192,7 +192,7 @@ impl Buckets {
 const MAX_CANCEL_DEBT: Nanos = 50 * SECOND;
 /// The longest period of a rate, and the longest value of any other flag. It is practically forever, and still small
 /// enough to be added to any clock.
-pub(crate) const LONGEST_DURATION: Duration = Duration::from_hours(8_760);
+pub(crate) const LONGEST_DURATION: Duration = Duration::from_hours(365 * 24);
 /// About 20 MiB.
 const MAX_BUCKETS: usize = 100_000;
 /// The time between two searches for unused buckets.

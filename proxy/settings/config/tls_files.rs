@@ -70,7 +70,7 @@ pub(crate) fn soon_from(lifetime: &Lifetime) -> SystemTime {
     lifetime.not_after - LAST_DAYS.min(life.unwrap_or_default() / PARTS_OF_LIFE)
 }
 
-const LAST_DAYS: Duration = Duration::from_hours(168);
+const LAST_DAYS: Duration = Duration::from_hours(7 * 24);
 /// Only the last of these parts is a problem, because automatic renewals usually come after two thirds.
 const PARTS_OF_LIFE: u32 = 5;
 

@@ -235,4 +235,4 @@ fn key(rule: &RuleLabel) -> String {
 }
 
 /// The beginning of 2025. No snapshot is older, but a clock without a battery starts at a year such as 1970 or 2000.
-const MIN_DATE: Duration = Duration::from_hours(482_136);
+const MIN_DATE: Duration = Duration::from_secs(1_735_689_600);
