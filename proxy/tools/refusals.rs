@@ -6,7 +6,7 @@ use std::time::UNIX_EPOCH;
 use policy::{SelectorKind, VerdictKind};
 
 use super::live::ask::Instance;
-use super::live::facts::LiveQuestion;
+use super::live::facts::{LiveQuestion, MEMORY_SHORT};
 use super::shared::text::{Heading, TitledTable, json_text, printable};
 use crate::services::telemetry::{Account, Record, RecordList, Timestamp};
 use crate::settings::cli::EarlyExit;
@@ -23,6 +23,9 @@ enum Match {
 pub(crate) fn refusals(args: &RefusalsArgs) -> Result<EarlyExit, EarlyExit> {
     let instance = Instance::find("refusals", args.listen.as_deref())?;
     let json = instance.json(LiveQuestion::Refusals)?;
+    if json == MEMORY_SHORT {
+        return Err(EarlyExit::failed(json));
+    }
     let list = RecordList::parse(json.as_bytes()).map_err(|_| {
         EarlyExit::failed("another version of sizegate is running; restart it with this version")
     })?;

@@ -191,18 +191,35 @@ fn a_rule_for_any_name_of_a_login_stops_the_file_if_the_gate_would_apply_it() {
 }
 
 #[test]
-fn a_snapshot_has_no_alias_of_a_masked_user() {
+fn no_alias_in_a_snapshot_reveals_a_key() {
     let secret = "A1b2C3d4E5f6G7h8I9j0K1l2";
-    let node = Conversation::start(&["--max-message-size=1Mi"]);
-    let (mut client, _broker) = node.client_with(&Connect {
-        user: Some(&format!("shop:{secret}")),
-        password: None,
-        ..Connect::new(Version::V5, "cam")
-    });
-    client.send(sized_publish(Version::V5, 0, "files/a", 20_000));
-    (node.sidecar).metric_becomes("sizegate_messages_total", &[], 1.0);
+    let parts = [
+        r#"{"alg":"HS256"}"#,
+        &format!(r#"{{"sub":"{secret}"}}"#),
+        "signature",
+    ];
+    let token = parts
+        .map(|it| BASE64URL_NOPAD.encode(it.as_bytes()))
+        .join(".");
+    for (user, password) in [
+        (format!("shop:{secret}"), None),
+        (format!("{}:{secret}", "x".repeat(300)), Some("password")),
+        ("alice".to_owned(), Some(&*token)),
+    ] {
+        let node = Conversation::start(&["--max-message-size=1Mi"]);
+        let (mut client, _broker) = node.client_with(&Connect {
+            user: Some(&user),
+            password,
+            ..Connect::new(Version::V5, "cam")
+        });
+        client.send(sized_publish(Version::V5, 0, "files/a", 20_000));
+        (node.sidecar).metric_becomes("sizegate_messages_total", &[], 1.0);
 
-    let listen = node.sidecar.listen().to_string();
-    let snapshot = printed(".".as_ref(), &["snapshot", &listen]);
-    assert!(snapshot.contains("files/a") && !snapshot.contains(secret));
+        let listen = node.sidecar.listen().to_string();
+        let snapshot = printed(".".as_ref(), &["snapshot", &listen]);
+        assert!(
+            snapshot.contains("files/a") && !snapshot.contains(secret),
+            "{user}"
+        );
+    }
 }

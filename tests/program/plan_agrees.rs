@@ -42,8 +42,8 @@ fn a_rule_that_plan_passes_restrains_no_client_of_amqp() {
         check(&greeting(protocol), &message(protocol, 0, SIZE));
     }
 
-    // A small message is only sampled, and a long list of keys is cut.
-    for (size, fillers) in [(SIZE, 0), (2_000, 0), (SIZE, 40)] {
+    // A small message is only sampled, and a long header is not read.
+    for (size, fillers) in [(SIZE, 0), (2_000, 0), (SIZE, 900)] {
         let keys = (0..fillers).map(|it| format!("k{it}"));
         let keys = keys.chain(["audit".to_owned()]);
         let keys = keys.flat_map(|key| [b"S".to_vec(), amqp091::long(key.as_bytes())].concat());

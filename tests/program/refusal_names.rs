@@ -104,12 +104,12 @@ fn the_line_of_an_amqp_10_message_has_its_ids_in_each_type() {
 #[test]
 fn a_batch_has_a_line_for_each_id_but_a_flood_and_a_repeated_message_share_one() {
     let mut conversation = Conversation::start(&[LIMIT]);
-    let numbers = [0, 0, 0].into_iter().chain(1..2_040);
+    let numbers = [0, 0, 0].into_iter().chain(1..1_240);
     refuse(
         &conversation,
         &Vec::from_iter(numbers.map(|it| format!("order-{it}"))),
     );
-    conversation.sidecar.metric_becomes(DENIED, &[], 2_042.0);
+    conversation.sidecar.metric_becomes(DENIED, &[], 1_242.0);
     conversation.sidecar.signal("TERM");
     conversation.sidecar.wait();
 
@@ -119,7 +119,7 @@ fn a_batch_has_a_line_for_each_id_but_a_flood_and_a_repeated_message_share_one()
     let logged = Vec::from_iter(own.iter().map(|line| field(line, "message_id")));
     assert_eq!(
         logged,
-        Vec::from_iter((0..2_000).map(|it| format!("order-{it}")))
+        Vec::from_iter((0..1_200).map(|it| format!("order-{it}")))
     );
     assert_eq!(summary["messages"], 42);
 }

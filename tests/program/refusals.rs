@@ -77,15 +77,15 @@ fn the_table_keeps_a_peer_s_text_harmless_and_says_since_when_it_is_complete() {
 fn records_survive_a_restart() {
     let folder = tempfile::tempdir().unwrap();
     let flags = [LIMIT, &format!("--state-dir={}", folder.path().display())];
-    let stored = include_str!("released/state/refusals-version-1.json");
-    fs::write(folder.path().join("refusals.json"), stored).unwrap();
+    let stored = include_str!("released/state/refusals-version-1.jsonl");
+    fs::write(folder.path().join("refusals.jsonl"), stored).unwrap();
 
     let mut node = Conversation::start(&flags);
     refuse(&node, &["second".to_owned()]);
     let before = records(&node, "");
     assert_eq!(
         before[1],
-        serde_json::from_str::<Value>(stored).unwrap()["records"][0]
+        serde_json::from_str::<Value>(stored.lines().nth(1).unwrap()).unwrap()
     );
     stop(&mut node);
 
@@ -97,13 +97,13 @@ fn records_survive_a_restart() {
 #[test]
 fn a_damaged_file_of_records_is_kept_and_harms_neither_clients_nor_sizes() {
     let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("refusals.json");
+    let file = folder.path().join("refusals.jsonl");
     fs::write(&file, "{").unwrap();
 
     let flag = format!("--state-dir={}", folder.path().display());
     let mut node = Conversation::start(&[LIMIT, &flag]);
     let error = field(&node.sidecar.nth_line("state not saved", 1), "error");
-    assert!(error.starts_with("refusals.json is no list"), "{error}");
+    assert!(error.starts_with("refusals.jsonl is no list"), "{error}");
     refuse(&node, &["job".to_owned()]);
     assert_eq!(records(&node, "job").len(), 1);
 

@@ -85,7 +85,7 @@ impl<'a> Recorder<'a> {
         find: impl FnOnce() -> (&'m [u8], &'m Limit),
     ) {
         if self.wants(direction, size) {
-            self.show_allowed(limits, direction, size, find);
+            self.show_allowed(limits, direction, size, || (find(), false));
         }
     }
 
@@ -96,27 +96,26 @@ impl<'a> Recorder<'a> {
         !self.meter.is_small(direction, size.max(1))
     }
 
+    /// `find` also returns [`JudgedMessage::has_copies`].
     #[cold]
     #[inline(never)]
-    fn show_allowed<'m>(
+    pub(crate) fn show_allowed<'m>(
         &mut self,
         limits: &'m Limits,
         direction: Direction,
         size: u64,
-        find: impl FnOnce() -> (&'m [u8], &'m Limit),
+        find: impl FnOnce() -> ((&'m [u8], &'m Limit), bool),
     ) {
-        let (address, limit) = find();
-        self.show(&allowed(limits, direction, size, address, limit));
-    }
-
-    /// Shows an allowed publish again, at a further address to which the broker routes it.
-    #[cold]
-    pub(crate) fn also_allowed(&mut self, limits: &Limits, size: u64, address: &[u8]) {
-        let direction = Direction::ToBroker;
-        let limit = limits.limit(direction, address);
+        let ((address, limit), has_copies) = find();
         self.show(&JudgedMessage {
-            is_repeated: true,
-            ..allowed(limits, direction, size, address, limit)
+            direction,
+            size,
+            address,
+            set_by: limits.policy().set_by(direction, &limit.rule),
+            verdict: VerdictKind::Allowed,
+            limit,
+            limits,
+            has_copies,
         });
     }
 
@@ -133,7 +132,7 @@ impl<'a> Recorder<'a> {
         self.meter.message(direction, verdict, size);
         if let Some(limits) = limits {
             self.show(&JudgedMessage {
-                is_repeated: false,
+                has_copies: false,
                 direction,
                 size: refusal.size,
                 address: refusal.address.as_deref().unwrap_or_default().as_bytes(),
@@ -177,25 +176,6 @@ impl<'a> Recorder<'a> {
     fn show(&mut self, message: &JudgedMessage<'_>) {
         let noted_from = self.observer.observe(message);
         self.meter.set_noted_from(message.direction, noted_from);
-    }
-}
-
-fn allowed<'m>(
-    limits: &'m Limits,
-    direction: Direction,
-    size: u64,
-    address: &'m [u8],
-    limit: &'m Limit,
-) -> JudgedMessage<'m> {
-    JudgedMessage {
-        direction,
-        size,
-        address,
-        set_by: limits.policy().set_by(direction, &limit.rule),
-        verdict: VerdictKind::Allowed,
-        limit,
-        limits,
-        is_repeated: false,
     }
 }
 

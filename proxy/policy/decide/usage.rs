@@ -85,8 +85,8 @@ pub struct JudgedMessage<'a> {
     pub limit: &'a Limit,
     /// All limits of its client.
     pub limits: &'a Limits,
-    /// Whether it has been shown before, and `address` is a further one to which the broker routes it.
-    pub is_repeated: bool,
+    /// Whether the broker may route it to further addresses, whose limits it must keep too.
+    pub has_copies: bool,
 }
 
 impl JudgedMessage<'_> {

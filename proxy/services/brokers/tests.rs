@@ -136,7 +136,7 @@ async fn only_the_first_cuts_of_each_listed_sender_cause_a_port_check() {
             broker_limit: None,
             route: None,
             is_job_copy: false,
-            is_repeated: false,
+            has_copies: false,
         };
         cuts.request_probe(&broker, &note, &fields);
         cuts.record(&broker, &note, &fields, Instant::now());

@@ -41,6 +41,8 @@ struct RefusalTable {
     clients: HashMap<ClientKey, HashMap<RefusalKey, RepeatedRefusals>>,
     /// The number of entries for all clients; at most [`MOST_ENTRIES`].
     entries: usize,
+    /// The sum of their `id_lines`.
+    id_lines: usize,
 }
 
 /// Refusals with the same key are counted together.
@@ -200,8 +202,10 @@ impl RefusalTable {
         }
         let id_lines: usize = addresses.values().map(|it| it.id_lines).sum();
         if let Some(repeats) = addresses.get_mut(&key) {
-            let has_room = repeats.id_lines < MIN_ID_LINES || id_lines < MAX_ID_LINES;
+            let has_room = repeats.id_lines < MIN_ID_LINES
+                || id_lines < MAX_ID_LINES && self.id_lines < MAX_ID_LINES_OF_ALL;
             if has_room && repeats.admit_ids(&line) {
+                self.id_lines += 1;
                 return Some(line);
             }
             line.address.clone_from(&key.address);
@@ -246,6 +250,8 @@ impl RefusalTable {
             !addresses.is_empty()
         });
         self.entries = self.clients.values().map(HashMap::len).sum();
+        let entries = self.clients.values().flat_map(HashMap::values);
+        self.id_lines = entries.map(|repeats| repeats.id_lines).sum();
         lines
     }
 }
@@ -430,8 +436,10 @@ const FIRST_PAUSE_OF_DROPS: Duration = Duration::from_secs(1);
 pub(super) const INTERVAL: Duration = Duration::from_mins(1);
 /// The lines of their own that the messages of one entry get in that time, if their ids differ.
 const MIN_ID_LINES: usize = 16;
-/// An entry gets further lines until its client has had so many. That is a small part of the rate for all lines.
-const MAX_ID_LINES: usize = 2_000;
+/// An entry gets further lines until its client has had so many.
+const MAX_ID_LINES: usize = 1_200;
+/// Or until all clients have had so many. That leaves most of the [`ceiling`](super::ceiling) to other lines.
+const MAX_ID_LINES_OF_ALL: usize = 2_400;
 /// The maximum number of addresses with an entry of their own, for each client.
 pub(super) const MOST_ADDRESSES: usize = 64;
 /// The maximum number of entries for all clients. With the longest names and addresses they take 9 MiB.

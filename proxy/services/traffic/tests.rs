@@ -260,7 +260,7 @@ fn without_a_budget_a_connection_notes_a_few_large_deliveries_in_a_second() {
             (0..MAX_BUDGET).for_each(|_| traffic.sampling.budgets.received.spend());
             let address = format!("{size}/{number}");
             let message = JudgedMessage {
-                is_repeated: false,
+                has_copies: false,
                 direction: Direction::ToClient,
                 ..judged(&limits, &address, size)
             };
@@ -283,7 +283,7 @@ fn the_search_for_addresses_hides_no_large_delivery() {
         sampling.follow_largest(least_of_largest);
         let mut deliver = |address: &str, size| {
             let message = JudgedMessage {
-                is_repeated: false,
+                has_copies: false,
                 direction: Direction::ToClient,
                 ..judged(&limits, address, size)
             };
@@ -396,7 +396,7 @@ pub(crate) fn judged<'a>(limits: &'a Limits, address: &'a str, size: u64) -> Jud
     let (direction, address) = (Direction::ToBroker, address.as_bytes());
     let limit = limits.limit(direction, address);
     JudgedMessage {
-        is_repeated: false,
+        has_copies: false,
         direction,
         size,
         address,

@@ -53,7 +53,13 @@ impl Facts {
                 json!({ "version": VERSION, "listen": self.listen }).to_string()
             }
             LiveQuestion::Snapshot => self.snapshot(),
-            LiveQuestion::Refusals => self.services.refusals.records().list().json(),
+            LiveQuestion::Refusals => {
+                let records = self.services.refusals.records();
+                match self.services.memory.lacks_room_for(records.json_len()) {
+                    true => MEMORY_SHORT.to_owned(),
+                    false => records.list().json(),
+                }
+            }
             LiveQuestion::Checks => unreachable!("the socket lets its `Site` answer"),
         })
         .await
@@ -240,4 +246,6 @@ fn amount_text(quota: &Quota) -> String {
 
 /// The version of this program. Each answer but a snapshot has it as its key `version`.
 pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// The answer instead of the records.
+pub(crate) const MEMORY_SHORT: &str = "memory is short, so sizegate cannot list its records now; try again, or raise its memory limit";
 const MAX_RULES: usize = 2000;

@@ -251,13 +251,15 @@ impl<'a> HiddenMessages<'a> {
 
     fn messages_of<'c>(&self, class: &'c SizeClass) -> PartlyKnown<'c> {
         let note = &class.largest;
-        let knows_address = !self.is_sample(class) && !note.lacks_address();
+        let knows_address = !self.is_sample(class)
+            && !note.lacks_address()
+            && class.known.has(SelectorKind::Address);
         PartlyKnown {
             known: match self.lacks_receivers() {
                 true => KindSet::default(),
                 false => class.known,
             },
-            has_aliases: class.has_aliases,
+            has_aliases: class.has_aliases || note.may_lack_alias(),
             address: (knows_address && class.prefix.is_none()).then_some(&*note.address),
             pattern: pattern_of(class).filter(|_| knows_address),
             ..noted(note)
@@ -298,7 +300,7 @@ impl<'a> HiddenMessages<'a> {
                 ..all.who
             },
             known: note.known() & ClientKey::KINDS | all.known & !ClientKey::KINDS,
-            has_aliases: note.has_aliases(),
+            has_aliases: note.has_aliases() || note.may_lack_alias(),
             ..all.clone()
         };
         Some((part, note.size.min(class.accepted_size())))
@@ -349,7 +351,7 @@ pub(super) fn noted(note: &Note) -> PartlyKnown<'_> {
         syntax: note.syntax,
         who: note.identity(),
         known: note.known(),
-        has_aliases: note.has_aliases(),
+        has_aliases: note.has_aliases() || note.may_lack_alias(),
         address: (!note.lacks_address()).then_some(&*note.address),
         pattern: None,
     }
@@ -387,6 +389,9 @@ fn reason(lowering: &Lowering<'_>, class: &SizeClass, messages: &PartlyKnown<'_>
             Selector::Address(_) if messages.address.is_some() => None,
             Selector::Address(_) if class.largest.lacks_address() => {
                 Some("may match a queue or the end of a very long address, which are not recorded")
+            }
+            Selector::Address(_) if !class.known.has(SelectorKind::Address) => {
+                Some("may match a routing key in CC or BCC, which is not recorded")
             }
             Selector::Address(_) if class.prefix.is_some() => {
                 Some("may be among the addresses that a full table has merged")

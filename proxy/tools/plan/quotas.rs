@@ -4,7 +4,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use policy::{Quota, RuleLabel, Share};
+use policy::{Quota, Share};
 
 use super::change::PlannedChange;
 use crate::tools::report::observed::Observed;
@@ -13,43 +13,27 @@ use crate::tools::report::observed::Observed;
 pub(super) fn doubts(change: &PlannedChange, observed: &[&Observed]) -> Vec<String> {
     let PlannedChange { now, then, .. } = change;
     let ends_dry_run = now.is_dry_run() && !then.is_dry_run();
-    let old = Vec::from_iter(now.quotas().filter(|_| !ends_dry_run));
-    let new = Vec::from_iter(then.quotas());
-    let [old_places, new_places] = [&old, &new].map(|all| {
+    let mut old = HashMap::new();
+    for quota in now.quotas().filter(|_| !ends_dry_run) {
         // Of two rules with the same selectors, the first one applies.
-        let places = all.iter().enumerate().rev();
-        HashMap::<_, _>::from_iter(places.map(|(at, it)| ((it.kind, it.rule.selectors()), at)))
-    });
-    let limiting = || new.iter().filter(|quota| quota.amount > 0);
-
-    let widened = change.widened_rules(limiting().map(|quota| &quota.rule));
-    let joined = joined_rules(change, observed);
-    let mut doubts = Vec::new();
-    let mut latest_place = HashMap::new();
-    for quota in limiting() {
-        let place = old_places.get(&(quota.kind, quota.rule.selectors()));
-        // The order decides between rules of equal precedence.
-        let has_moved = place.is_some_and(|at| latest_place.insert(quota.kind, at) > Some(at));
-        let is_kept =
-            (place.and_then(|&at| old.get(at))).is_some_and(|old| permits_as_much(quota, old));
-        if !is_kept || has_moved || widened.contains(&*quota.rule) || joined.contains(&*quota.rule)
-        {
-            doubts.push(doubt("", &quota.rule));
-        }
+        old.entry((quota.kind, quota.rule.selectors()))
+            .or_insert(quota);
     }
 
-    // The clients of a removed rule fall under another one.
-    let limited = HashSet::<_>::from_iter(limiting().map(|quota| quota.kind));
-    let removed = old.iter().filter(|quota| {
-        let selectors = quota.rule.selectors();
-        !selectors.is_empty() && !new_places.contains_key(&(quota.kind, selectors))
-    });
-    let removed = removed.filter(|quota| limited.contains(&quota.kind));
-    doubts.extend(removed.map(|quota| doubt("the removal of ", &quota.rule)));
-    doubts
+    let joined = joined_rules(change, observed);
+    let is_doubtful = |quota: &&Quota| {
+        let old = old.get(&(quota.kind, quota.rule.selectors()));
+        joined.contains(&*quota.rule) || old.is_none_or(|old| !permits_as_much(quota, old))
+    };
+    let limiting = then.quotas().filter(|quota| quota.amount > 0);
+    let rules = limiting.filter(is_doubtful).map(|quota| &quota.rule);
+    Vec::from_iter(
+        rules
+            .map(|rule| format!("{rule} may delay or hold clients, which the tables cannot show.")),
+    )
 }
 
-/// The rules under which an observed client comes anew. Even a size rule can cause that, because the vhost of an MQTT
+/// The rules under which an observed client comes anew. A removed rule, a wider group or another order can cause that. So can a size rule, because the vhost of an MQTT
 /// client depends on the vhosts that the lines name.
 fn joined_rules<'c>(change: &'c PlannedChange, observed: &[&Observed]) -> HashSet<&'c str> {
     let mut joined = HashSet::new();
@@ -81,8 +65,4 @@ fn permits_as_much(new: &Quota, old: &Quota) -> bool {
         u128::from(quota.amount).saturating_mul(other.period.as_nanos())
     };
     old.amount > 0 && new.amount >= old.amount && in_period_of(new, old) >= in_period_of(old, new)
-}
-
-fn doubt(change: &str, rule: &RuleLabel) -> String {
-    format!("{change}{rule} may delay or hold clients, which the tables cannot show.")
 }

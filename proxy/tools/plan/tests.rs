@@ -465,12 +465,13 @@ fn a_rate_or_a_connection_limit_causes_doubt_unless_it_permits_as_much_as_today(
     const TODAY: &str = "--rate 10msg/s\n--rate user:a*=5msg/s\n--rate user:*b=0msg/s\n\
         --connections group:*/g=2\n--group */g=a\n--max-message-size 1Mi";
     let node = Node::new(TODAY);
-    node.send("cam", "c", "image", 200_000);
+    node.send("b", "c", "image", 200_000);
     for (old, new, is_doubtful) in [
         ("", "", false),
         ("10msg/s", "11msg/s", false),
         ("10msg/s", "600msg/1m", false),
         ("--connections group:*/g=2", "", false),
+        ("--rate user:a*=5msg/s", "", false),
         ("10msg/s", "9msg/s", true),
         ("10msg/s", "599msg/1m", true),
         ("10msg/s", "10msg/s\n--rate 1Mi/s", true),
@@ -497,4 +498,23 @@ fn a_size_rule_that_moves_a_client_into_another_vhost_causes_doubt_about_its_rat
         doubt.starts_with("--rate vhost:/=1msg/s may delay"),
         "{doubt}"
     );
+}
+
+#[test]
+fn sizes_of_an_older_version_cause_doubt_only_for_a_client_that_may_have_had_a_token() {
+    const FILE: &str = "--limit user:bob=1Ki";
+    for (user, is_doubtful) in [("alice", false), ("", true), ("CN=cam", true)] {
+        let mut site = TestSite::new("");
+        site.send(user, "c", "t", 200_000);
+        let older = site.node.0.snapshot().replace(r#""aliases":[],"#, "");
+
+        let mut site = TestSite::new("");
+        crate::tools::snapshot::restore(older.as_bytes(), &site.node.0.services).unwrap();
+        let has_doubt =
+            |site: &TestSite| with_forecast(&site.node, FILE, |it| !it.doubts.is_empty());
+        assert_eq!(has_doubt(&site), is_doubtful, "{user}");
+
+        site.send(user, "c", "t", 200_001);
+        assert!(!has_doubt(&site), "{user}");
+    }
 }

@@ -220,6 +220,9 @@ pub(super) struct Spread {
     pub(super) peer: bool,
     /// Whether rules have seen further names, such as the subject of a token.
     pub(super) aliases: bool,
+    /// Whether any has had further routing keys.
+    #[serde(default)]
+    pub(super) copies: bool,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -171,6 +171,7 @@ impl Loader<'_> {
             id: senders.len() > 1,
             peer: class.samples > 1,
             aliases: false,
+            copies: false,
         });
         // A kind that a snapshot does not store is unknown.
         let stored = KindSet::with(|kind| match kind {
@@ -178,7 +179,8 @@ impl Loader<'_> {
             SelectorKind::Client => !spread.id,
             SelectorKind::User => !spread.user,
             SelectorKind::Vhost => !spread.vhost,
-            SelectorKind::Address | SelectorKind::Group => false,
+            SelectorKind::Address => !spread.copies,
+            SelectorKind::Group => true,
         });
 
         SizeClass {
@@ -219,7 +221,7 @@ impl Loader<'_> {
             broker_limit: None,
             route: None,
             is_job_copy: false,
-            is_repeated: false,
+            has_copies: false,
             reloads: if note.current && self.has_newest_limits {
                 CURRENT
             } else {
@@ -383,7 +385,7 @@ fn largest_deliveries(clients: &[ClientRow]) -> Vec<SizeClass> {
             last_seen: *last_seen,
             smallest: 0,
             first_reloads: 0,
-            known: note.known() & ClientKey::KINDS,
+            known: note.known() & (ClientKey::KINDS | KindSet::of(&[SelectorKind::Address])),
             ..SizeClass::of(note, 0)
         }
     }))

@@ -185,6 +185,7 @@ fn class(class: &SizeClass, reloads: u32) -> format::Class {
             id: !class.known.has(SelectorKind::Client),
             peer: !class.known.has(SelectorKind::Peer),
             aliases: class.has_aliases,
+            copies: !class.known.has(SelectorKind::Address),
         }),
         broker_limit: class.broker_limit,
         upstreams: upstreams(class),

@@ -46,7 +46,7 @@ struct Lock {
 pub(super) struct Stamp {
     device: u64,
     inode: u64,
-    length: u64,
+    pub(super) length: u64,
     modified: SystemTime,
 }
 

@@ -37,7 +37,7 @@ impl RecordSaver {
         let is_paused = occasion == Occasion::Check && self.paused_until > Some(now);
         let is_due = revision != self.saved && !is_paused;
         if let Some(file) = self.file.as_mut().filter(|_| is_due) {
-            if occasion != Occasion::Stop && services.memory.is_too_short_for(SAVE_MEMORY) {
+            if occasion != Occasion::Stop && services.memory.lacks_room_for(records.json_len()) {
                 return Err(StateError::MemoryShort);
             }
 
@@ -56,6 +56,12 @@ impl RecordSaver {
             return Err(StateError::Unusable(cause.clone()));
         }
 
+        // Otherwise a small container would be killed at each start.
+        let len = stamp.as_ref().map_or(0, |stamp| stamp.length as usize);
+        if len > 0 && services.memory.lacks_room_for(len.min(MAX_FILE) * 3) {
+            return Err(StateError::MemoryShort);
+        }
+
         let (file, bytes) = folder.read(RECORDS_FILE)?;
         if let Some(bytes) = bytes {
             let list = RecordList::parse(&bytes).map_err(|cause| {
@@ -72,8 +78,8 @@ impl RecordSaver {
     }
 }
 
-pub(super) const RECORDS_FILE: &str = "refusals.json";
+pub(super) const RECORDS_FILE: &str = "refusals.jsonl";
 /// A lasting flood must not wear out an SD card. A full table is then saved about every 20 minutes.
 const MAX_BYTES_A_SECOND: usize = 4 << 10;
-/// The text of a full table, while it grows.
-const SAVE_MEMORY: usize = 8 << 20;
+/// A longer file counts as this long, so that no product overflows.
+const MAX_FILE: usize = 1 << 28;

@@ -111,7 +111,7 @@ impl Site {
             traffic.observe(
                 connection,
                 &JudgedMessage {
-                    is_repeated: false,
+                    has_copies: false,
                     direction,
                     size,
                     address,

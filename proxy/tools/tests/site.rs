@@ -93,7 +93,7 @@ impl TestSite {
             meter.message(direction, verdict, size);
             if verdict != VerdictKind::Allowed || !meter.is_small(direction, size.max(1)) {
                 let message = JudgedMessage {
-                    is_repeated: false,
+                    has_copies: false,
                     direction,
                     size,
                     address: address.as_bytes(),

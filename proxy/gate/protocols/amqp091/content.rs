@@ -72,14 +72,10 @@ impl Connection {
         }
         recorder.message(direction, VerdictKind::Allowed, size);
         if recorder.wants(direction, size) {
-            let content = (size, common.properties);
-            method.show(
-                limits,
-                &state.consumers,
-                content,
-                &mut self.address,
-                recorder,
-            );
+            recorder.show_allowed(limits, direction, size, || {
+                let found = method.address_and_limit(limits, &state.consumers, &mut self.address);
+                (found, method.has_copies(Some(common.properties)))
+            });
         }
         true
     }
@@ -378,7 +374,7 @@ impl Connection {
         let is_judged =
             || limits.heeds_addresses(direction) && !limits.allow_anywhere(direction, size);
         let is_copied = matches!(method, ContentMethod::Publish(_))
-            && (is_shown || is_judged())
+            && (is_shown && incoming.header.frame_len() <= MAX_OBSERVED_HEADER || is_judged())
             && incoming.header.frame_len() <= self.guard.max_control_size();
         let properties = if is_copied {
             incoming.properties()?
@@ -408,14 +404,11 @@ impl Connection {
             }
             None => {
                 if is_shown {
-                    let content = (size, properties);
-                    method.show(
-                        limits,
-                        &state.consumers,
-                        content,
-                        &mut self.address,
-                        recorder,
-                    );
+                    recorder.show_allowed(limits, direction, size, || {
+                        let found =
+                            method.address_and_limit(limits, &state.consumers, &mut self.address);
+                        (found, method.has_copies(is_copied.then_some(properties)))
+                    });
                 }
                 self.sides.of_mut(from).stream.unfinished.begin();
             }
@@ -433,3 +426,6 @@ impl Connection {
         Ok(Fate::Passes { uncounted })
     }
 }
+
+/// A longer header is not buffered only for the observer.
+const MAX_OBSERVED_HEADER: usize = 4 << 10;

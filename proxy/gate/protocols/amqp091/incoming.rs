@@ -8,7 +8,7 @@ use policy::{AmqpSize, Limit, Verdict};
 
 use super::Halt;
 use super::channel::Consumers;
-use crate::contract::{Limits, Recorder, Side};
+use crate::contract::{Limits, Side};
 use crate::guard::Guard;
 use crate::walk::arrived;
 
@@ -120,32 +120,9 @@ impl<'a> ContentMethod<'a> {
         verdict
     }
 
-    /// Shows an allowed message to the observer, at each address by which [`ContentMethod::judge`] judges it.
-    #[cold]
-    #[inline(never)]
-    pub(super) fn show(
-        &self,
-        limits: &Limits,
-        consumers: &Consumers,
-        (size, properties): (u64, &[u8]),
-        address: &mut Vec<u8>,
-        recorder: &mut Recorder<'_>,
-    ) {
-        recorder.allowed(limits, self.sender().direction(), size, || {
-            self.address_and_limit(limits, consumers, address)
-        });
-
-        let Self::Publish(publish) = self else { return };
-        let mut keys = copies(properties);
-        for key in keys.by_ref().take(MAX_SHOWN_KEYS) {
-            write_address(publish.exchange, key, address);
-            recorder.also_allowed(limits, size, address);
-        }
-        // The tools take an address with this mark for an unknown one.
-        if keys.next().is_some() {
-            write_address(publish.exchange, policy::MARK.as_bytes(), address);
-            recorder.also_allowed(limits, size, address);
-        }
+    /// Whether it may have routing keys in `CC` or `BCC`. `properties` is none if these were not read.
+    pub(super) fn has_copies(&self, properties: Option<&[u8]>) -> bool {
+        matches!(self, Self::Publish(_)) && properties.is_none_or(|it| copies(it).next().is_some())
     }
 
     /// The address that it names, written to a buffer, and the limit there.
@@ -205,6 +182,3 @@ pub(super) fn look_ahead(
     let content = arrived(content_header(&header, input)?)?;
     Ok(Some((header, content)))
 }
-
-/// One header could otherwise fill the observer's tables.
-const MAX_SHOWN_KEYS: usize = 16;

@@ -208,9 +208,14 @@ impl Memory {
 
     /// Whether memory is short, and this many further bytes would make connections rest.
     pub(crate) fn is_too_short_for(&self, bytes: usize) -> bool {
+        self.pressure() > Pressure::None && self.lacks_room_for(bytes)
+    }
+
+    /// Whether this many further bytes would make connections rest.
+    pub(crate) fn lacks_room_for(&self, bytes: usize) -> bool {
         self.under_limit().is_some_and(|limited| {
-            let afterwards = Pressure::at(self.used_of(limited) + bytes, limited.available());
-            self.pressure() > Pressure::None && afterwards >= Pressure::Resting
+            let used = self.used_of(limited).saturating_add(bytes);
+            Pressure::at(used, limited.available()) >= Pressure::Resting
         })
     }
 

@@ -3,6 +3,7 @@
 //! **Users keep that list in their state folder, so every later version must read it.** A new field needs
 //! `#[serde(default)]`. Any other change needs a new [`VERSION`], and a migration from this one.
 
+use std::collections::HashSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -21,7 +22,7 @@ pub(crate) struct Record {
 }
 
 /// The fields that most records share with the one before them.
-#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct RecordContext {
     pub(crate) connection: u64,
     pub(crate) peer: SocketAddr,
@@ -66,7 +67,7 @@ pub(crate) struct RecordedMessage {
 #[serde(try_from = "String", into = "String")]
 pub(crate) struct Timestamp(pub(crate) SystemTime);
 
-/// All records, as they are stored, and sent to `sizegate refusals`.
+/// All records, as they are stored, and sent to `sizegate refusals`: this object, and then a line for each record.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct RecordList {
     pub(super) format: String,
@@ -76,6 +77,7 @@ pub(crate) struct RecordList {
     /// The senders that have lost later records, each with the time of the latest of these.
     pub(crate) shortened: Vec<(Account, Timestamp)>,
     /// The newest first.
+    #[serde(skip)]
     pub(crate) records: Vec<Arc<Record>>,
 }
 
@@ -97,31 +99,40 @@ impl RecordContext {
             None => Account::Peer(self.peer.ip()),
         }
     }
-
-    pub(super) fn bytes(&self) -> usize {
-        let names = [
-            &self.vhost,
-            &self.user,
-            &self.group,
-            &self.client,
-            &self.claimed_name,
-        ];
-        let texts = names.into_iter().chain([&self.library, &self.hint]);
-        size_of::<Self>() + self.rule.len() + texts.flatten().map(String::len).sum::<usize>()
-    }
 }
 
-impl RecordedMessage {
-    /// The memory of its record, without the context.
-    pub(super) fn bytes(&self) -> usize {
-        let texts = [&self.address, &self.message_id, &self.correlation_id];
-        size_of::<Record>() + texts.into_iter().flatten().map(String::len).sum::<usize>()
+impl Record {
+    /// The length of its texts.
+    pub(super) fn text_len(&self) -> usize {
+        let (context, message) = (&self.context, &self.message);
+        let names = [
+            &context.vhost,
+            &context.user,
+            &context.group,
+            &context.client,
+            &context.claimed_name,
+        ];
+        let remarks = [&context.library, &context.hint];
+        let own = [
+            &message.address,
+            &message.message_id,
+            &message.correlation_id,
+        ];
+        let texts = names.into_iter().chain(remarks).chain(own).flatten();
+        context.rule.len() + texts.map(String::len).sum::<usize>()
     }
 }
 
 impl RecordList {
     pub(crate) fn json(&self) -> String {
-        serde_json::to_string(self).expect("all keys are strings")
+        let mut text = serde_json::to_string(self).expect("all keys are strings");
+        // A text that doubles while it grows would take three times its length.
+        text.reserve(self.records.iter().map(|it| it.text_len() + KEYS_LEN).sum());
+        for record in &self.records {
+            text.push('\n');
+            text.push_str(&serde_json::to_string(record).expect("all keys are strings"));
+        }
+        text + "\n"
     }
 
     /// Reads a list. An error is the end of a sentence about its file.
@@ -133,13 +144,26 @@ impl RecordList {
         }
 
         let damaged = |error| format!("is no list of refusals: {error}");
-        match serde_json::from_slice(bytes).map_err(damaged)? {
+        let mut json = serde_json::Deserializer::from_slice(bytes);
+        let header = Header::deserialize(&mut serde_json::Deserializer::from_slice(bytes));
+        let mut list = match header.map_err(damaged)? {
             Header { format, .. } if format != FORMAT => Err("is no list of refusals".to_owned()),
             Header {
                 version: VERSION, ..
-            } => serde_json::from_slice(bytes).map_err(damaged),
+            } => Self::deserialize(&mut json).map_err(damaged),
             Header { version, .. } => Err(format!("has the format {version} of a later sizegate")),
+        }?;
+
+        let mut contexts = HashSet::new();
+        for record in json.into_iter::<Record>() {
+            let mut record = record.map_err(damaged)?;
+            match contexts.get(&record.context) {
+                Some(known) => record.context = Arc::clone(known),
+                None => _ = contexts.insert(Arc::clone(&record.context)),
+            }
+            list.records.push(Arc::new(record));
         }
+        Ok(list)
     }
 }
 
@@ -167,3 +191,5 @@ impl TryFrom<String> for Timestamp {
 
 pub(super) const FORMAT: &str = "sizegate-refusals";
 pub(super) const VERSION: u64 = 1;
+/// About the length of a record in JSON, without its texts.
+const KEYS_LEN: usize = 360;

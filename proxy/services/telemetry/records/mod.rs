@@ -63,10 +63,10 @@ struct AccountRecords {
     lost_until: Option<Timestamp>,
 }
 
-/// The oldest first, each with its number and its weight.
+/// The oldest first, each with its number.
 #[derive(Debug, Default)]
 struct ClientRecords {
-    records: VecDeque<(u64, usize, Arc<Record>)>,
+    records: VecDeque<(u64, Arc<Record>)>,
     weight: usize,
 }
 
@@ -78,6 +78,11 @@ impl Records {
     /// A number that changes with each refusal; 0 before the first.
     pub(crate) fn revision(&self) -> u64 {
         lock(&self.0).refusals
+    }
+
+    /// The most memory that the text of their list takes.
+    pub(crate) fn json_len(&self) -> usize {
+        2 * lock(&self.0).accounts.size.weight
     }
 
     pub(crate) fn list(&self) -> RecordList {
@@ -147,7 +152,7 @@ impl RecordTable {
         let (mut records, mut shortened) = (Vec::new(), Vec::new());
         for account in self.accounts.piles.values() {
             let own = account.clients.piles.values().flat_map(|it| &it.records);
-            records.extend(own.map(|(number, _, record)| (*number, Arc::clone(record))));
+            records.extend(own.map(|(number, record)| (*number, Arc::clone(record))));
 
             let lost_until = account.lost_until.filter(|it| *it > self.complete_since);
             if let (Some(until), Some((_, record))) = (lost_until, records.last()) {
@@ -222,7 +227,7 @@ impl Pile for ClientRecords {
 
 impl ClientRecords {
     fn add(&mut self, number: u64, mut record: Record) {
-        if let Some((_, weight, last)) = self.records.back_mut()
+        if let Some((_, last)) = self.records.back_mut()
             && last.context == record.context
         {
             if last.message == record.message
@@ -231,21 +236,17 @@ impl ClientRecords {
                 Arc::make_mut(last).messages = last.messages.saturating_add(record.messages);
                 return;
             }
-            // The newest record of a context pays for it, because that one is lost last.
             record.context = Arc::clone(&last.context);
-            let own = last.message.bytes().max(MIN_WEIGHT);
-            self.weight -= std::mem::replace(weight, own) - own;
         }
 
-        let weight = (record.message.bytes() + record.context.bytes()).max(MIN_WEIGHT);
-        self.weight += weight;
-        self.records.push_back((number, weight, Arc::new(record)));
+        self.weight += weight(&record);
+        self.records.push_back((number, Arc::new(record)));
     }
 
     /// Removes the oldest record, and returns its time.
     fn pop(&mut self) -> Option<Timestamp> {
-        let (_, weight, record) = self.records.pop_front()?;
-        self.weight -= weight;
+        let (_, record) = self.records.pop_front()?;
+        self.weight -= weight(&record);
         if self.records.capacity() > 4 * self.records.len() {
             self.records.shrink_to_fit();
         }
@@ -253,7 +254,12 @@ impl ClientRecords {
     }
 }
 
+/// Fewer records are kept only if their texts are very long.
+fn weight(record: &Record) -> usize {
+    record.text_len().max(MIN_WEIGHT)
+}
+
 const MAX_RECORDS: usize = 10_000;
-/// A record weighs its bytes, but at least this much. So fewer records are kept only if their texts are very long.
-const MIN_WEIGHT: usize = 768;
+/// Enough for usual names, two UUIDs and a hint.
+const MIN_WEIGHT: usize = 512;
 const MAX_BYTES: usize = MAX_RECORDS * MIN_WEIGHT;

@@ -51,10 +51,7 @@ impl Traffic {
         let is_over_limit = message.verdict != VerdictKind::Allowed;
         let mut drawn_from = u64::MAX;
         if direction == Direction::ToBroker {
-            // The table of addresses sums up bytes, which must count once.
-            if !message.is_repeated {
-                self.addresses.observe(&mut connection.addresses, message);
-            }
+            self.addresses.observe(&mut connection.addresses, message);
             drawn_from = connection.addresses.lottery.shown_from();
         }
 

@@ -25,7 +25,7 @@ pub(crate) struct SampledMessage {
     pub(crate) is_verified: bool,
     pub(crate) has_own_id: bool,
     pub(crate) aliases: Box<[Alias]>,
-    pub(crate) is_repeated: bool,
+    pub(crate) has_copies: bool,
     /// Only a message over its limit has these.
     pub(crate) ids: RefusedIds,
 }
@@ -43,16 +43,26 @@ impl SampledMessage {
             syntax: message.limits.syntax(),
             is_verified: !message.limits.has_unverified_user(),
             has_own_id: message.limits.has_client_id(),
-            aliases: message.limits.aliases().map(bounded_alias).collect(),
-            is_repeated: message.is_repeated,
+            aliases: message.limits.aliases().cloned().collect(),
+            has_copies: message.has_copies,
             ids: RefusedIds::default(),
         }
     }
 }
 
-fn bounded_alias(alias: &Alias) -> Alias {
-    let [vhost, user] = [&alias.vhost, &alias.user].map(|it| Some(bounded(it.as_ref()?).into()));
-    Alias { vhost, user }
+/// The aliases as they may be shown beside a user name; none if they would reveal a hidden part of that name.
+fn shown_aliases(aliases: &[Alias], user: &str) -> Option<Box<[Alias]>> {
+    let shown = |name: &Option<Box<str>>| {
+        let name = name.as_deref()?;
+        // The subject of a token may be a key.
+        let masked = policy::masked_name(name).filter(|_| !user.contains(name));
+        Some(bounded(masked.as_deref().unwrap_or(name)).into())
+    };
+    let shown = aliases.iter().map(|alias| Alias {
+        vhost: alias.vhost.as_deref().map(|name| bounded(name).into()),
+        user: shown(&alias.user),
+    });
+    (aliases.is_empty() || !is_altered(&bounded(user))).then(|| shown.collect())
 }
 
 /// More than a note keeps of an address, so that it can mark the cut.
@@ -91,8 +101,8 @@ pub(crate) struct Note {
     pub(crate) route: Option<ClientRoute>,
     /// See [`Note::copy_of_job`].
     pub(crate) is_job_copy: bool,
-    /// See [`JudgedMessage::is_repeated`].
-    pub(crate) is_repeated: bool,
+    /// See [`JudgedMessage::has_copies`].
+    pub(crate) has_copies: bool,
 }
 
 impl Note {
@@ -104,7 +114,6 @@ impl Note {
 
     pub(crate) fn new(sample: SampledMessage, fields: &ConnectionFields<'_>, reloads: u32) -> Self {
         let (direction, size) = (sample.direction, sample.size);
-        let is_masked = || fields.identity.user.is_some_and(policy::is_masked);
         Self {
             message: NotedMessage::new(fields, direction, &sample.address, size, sample.limit),
             verdict: sample.verdict,
@@ -112,19 +121,19 @@ impl Note {
             has_rule: matches!(sample.set_by, SetBy::Rule(_)),
             is_verified: sample.is_verified,
             has_own_id: sample.has_own_id,
-            aliases: Some(sample.aliases).filter(|it| it.is_empty() || !is_masked()),
+            aliases: shown_aliases(&sample.aliases, fields.identity.user.unwrap_or_default()),
             reloads,
             broker_limit: None,
             route: None,
             is_job_copy: false,
-            is_repeated: sample.is_repeated,
+            has_copies: sample.has_copies,
         }
     }
 
     /// A note without a message, which lets later rules be applied to a client and an address.
     pub(crate) fn of_sender(fields: &ConnectionFields<'_>, limits: &Limits, address: &str) -> Self {
         let sample = SampledMessage::new(&JudgedMessage {
-            is_repeated: false,
+            has_copies: false,
             direction: Direction::ToBroker,
             size: 0,
             address: address.as_bytes(),
@@ -215,6 +224,7 @@ impl Note {
             SelectorKind::Client => who.client.is_some_and(is_hidden),
             SelectorKind::User => who.user.is_some_and(is_hidden),
             SelectorKind::Vhost => who.vhost.is_some_and(is_altered),
+            SelectorKind::Address => self.has_copies,
             _ => false,
         });
         Self::KINDS & !altered
@@ -227,13 +237,20 @@ impl Note {
             SelectorKind::Client => self.client_id() == other.client_id(),
             SelectorKind::User => self.client.user == other.client.user,
             SelectorKind::Vhost => self.client.vhost == other.client.vhost,
-            SelectorKind::Address | SelectorKind::Group => false,
+            // A class compares its addresses by itself, and groups follow from the other names.
+            SelectorKind::Address | SelectorKind::Group => true,
         })
     }
 
-    /// Whether rules may have seen its client under further names.
+    /// Whether rules have seen its client under further names, as far as that is known.
     pub(crate) fn has_aliases(&self) -> bool {
-        self.aliases.as_ref().is_none_or(|it| !it.is_empty())
+        !self.names_with(self.identity()).others.is_empty()
+    }
+
+    /// Whether its client may have had a token whose subject is not noted. Beside a user name, that makes the name unverified.
+    pub(crate) fn may_lack_alias(&self) -> bool {
+        let is_of_certificate = |user: &String| user.contains('=');
+        self.aliases.is_none() && self.client.user.as_ref().is_none_or(is_of_certificate)
     }
 
     /// Whether rules have seen more than its address: the end of a very long one, or the queue of an AMQP 0-9-1 delivery.

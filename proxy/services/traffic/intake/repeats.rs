@@ -62,9 +62,9 @@ impl RepeatFilter {
         let size = u32::try_from(message.size).ok()?;
         // The size classes keep dissimilar sizes apart, and those under different rules too.
         let class = 2 * smallest_similar(message.size) + message.direction as u64;
-        let hash = self
-            .hasher
-            .hash_one((class, message.set_by, message.address));
+        let hash =
+            self.hasher
+                .hash_one((class, message.set_by, message.address, message.has_copies));
         Some(RepeatKey { hash, size })
     }
 

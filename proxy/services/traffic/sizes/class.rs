@@ -155,7 +155,7 @@ impl SizeClass {
             has_several_users: false,
             senders: vec![sender],
             over_limit: u64::from(note.verdict != VerdictKind::Allowed),
-            samples: (!note.is_repeated).into(),
+            samples: 1,
         }
     }
 
