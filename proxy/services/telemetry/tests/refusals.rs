@@ -215,3 +215,23 @@ fn the_pause_between_lines_about_dropped_messages_doubles_up_to_a_minute() {
         [0, 1, 3, 7, 15, 31, 63, 123, 183]
     );
 }
+
+#[test]
+fn the_ids_of_many_batches_leave_room_for_the_lines_of_others() {
+    let (log, now) = (RefusalLog::default(), Instant::now());
+    let logged = |client: &str, jobs: u32| {
+        let written = lines(|| {
+            for job in 0..jobs {
+                let mut refusal = refusal("t");
+                refusal.ids.message_id = Some(job.to_string());
+                log.refused(now, &fields(client), refusal);
+            }
+        });
+        written.len()
+    };
+    let batches = ["a", "b", "c", "d"].map(|client| logged(client, 2_000));
+    assert_eq!(batches, [1_200, 1_200, 16, 16]);
+
+    lines(|| log.flush(now + INTERVAL, Flush::Due));
+    assert_eq!(logged("d", 100), 100);
+}
