@@ -56,6 +56,8 @@ export function busySite() {
     timeline: { hour: times(60, at => slot(59 - at, 60)), day: times(72, at => slot(71 - at, 1200)) },
     by_user: users,
     by_client: clients,
+    counted_clients: clients.length,
+    unnoted_clients: 0,
     by_address: users.map(({ name, vhosts, sent: { largest, limit, limit_percent, rule, hour } }) => ({
       address: `${name}/data`, users: [name], senders: [], vhosts, largest, largest_age_seconds: 7200, limit, limit_percent, rule, over_limit: hour.refused,
       messages: hour.messages, bytes: hour.bytes,
@@ -68,13 +70,14 @@ export function busySite() {
       ruleOf(USERS[0]),
       { ...ruleOf(USERS[1]), mark: "near" },
       { ...ruleOf(IDLE), rule: "--rate user:sensor=20msg/s", kind: "rate", limit: 20, amount: "20msg/s", throttled: { delayed: 7 } },
-      { ...ruleOf(IDLE), direction: "receive", applied: "never" },
+      { ...ruleOf(IDLE), direction: "receive", applied: "never", has_applied: false },
     ],
     unlisted_rules: 0,
     problems: [
-      { kind: "client unresponsive", client: "sensor", peer: sensor.from, text: "no answer to a probe", count: 2, age_seconds: 300 },
-      { kind: "TLS failed", client: null, peer: "10.7.7.7", text: "unknown certificate authority", count: 9, age_seconds: 20 },
-      { kind: "client delayed", client: "meter", peer: "10.7.7.8", text: "--rate 20msg/s", waiting_bytes: 2048, count: 1, age_seconds: 20 },
+      { kind: "client unresponsive", client: "sensor", peer: sensor.from, text: "no answer to a probe", count: 2, age_seconds: 300, recency: "recent" },
+      { kind: "TLS failed", client: null, peer: "10.7.7.7", text: "unknown certificate authority", count: 9, age_seconds: 20, recency: "recent" },
+      { kind: "client delayed", client: "meter", peer: "10.7.7.8", text: "--rate 20msg/s", waiting_bytes: 2048, count: 1, age_seconds: 20,
+        recency: "now" },
     ],
     attention: [
       { ...overDefault, name: "orders", summary: "45 refused", count: 45, age_seconds: 180, size: 1.5 * MI,
@@ -90,6 +93,8 @@ export function busySite() {
     no_match_notes: ["The table of clients is full. Follow one client with --debug-for."],
     exact_from: [0, 0],
     suggestion: "--max-message-size 4Mi\n",
+    suggestion_warnings: [],
+    suggestion_summary: [],
   });
 }
 
@@ -117,6 +122,7 @@ const denied = messages => ({ hour: { messages, bytes: 0 }, day: { messages, byt
 /** @type {(usage: typeof USERS[number], name: string, from: string) => Group} */
 const group = (usage, name, from) => ({
   name, from, user: usage.user, vhosts: [usage.vhost], protocol: "amqp091", connections: 1, logins: 2, is_lower_bound: { hour: false, day: false },
+  is_anonymous: false,
   sent: { ...traffic(usage), largest_address: `${usage.user}/data` },
   received: traffic(IDLE),
 });
@@ -127,7 +133,7 @@ function traffic({ rate, pace, largest, limit, rule }) {
   const sums = seconds => ({ messages: Math.round(pace * seconds), bytes: Math.round(rate * seconds), refused: 0 });
   return {
     bytes_per_second: rate, messages_per_second: pace, hour: sums(3600), day: sums(86_400), limit, rule,
-    largest, largest_age_seconds: 180, largest_is_earlier: { hour: false, day: false }, denied: denied(0),
+    largest, largest_age_seconds: 180, largest_is_earlier: { hour: false, day: false }, largest_was_over: false, denied: denied(0),
     limit_percent: limit ? Math.ceil(100 * largest / limit) : undefined,
     standing: largest > limit ? "over" : largest > 0.8 * limit ? "near" : undefined,
     peak_messages_per_second: { hour: Math.ceil(2 * pace), day: Math.ceil(3 * pace) },
@@ -146,6 +152,7 @@ const refusal = (client, address, age) => ({ ...message(client, address, age), d
 /** @type {(usage: typeof IDLE) => Rule} */
 const ruleOf = ({ rule, limit, largest }) => ({
   rule, limit, largest, largest_age_seconds: 60, kind: "size", direction: "send", amount: null, applied: "yes", mark: null,
+  has_applied: true, recent_largest: null,
   is_duplicate: false, refused: { messages: 0, bytes: 0 }, would_refuse: { messages: 0, bytes: 0 }, throttled: {},
 });
 

@@ -197,7 +197,7 @@ pageTest("another default names only the messages in the vhost of the filter", a
 
 pageTest("an incident shows its clients, and marks what is outdated", async (visit, page) => {
   const { attention, oversized, problems } = visit.report;
-  const problem = { client: null, peer: "10.0.4.9", count: 30, age_seconds: 2 };
+  const problem = { client: null, peer: "10.0.4.9", count: 30, age_seconds: 2, recency: /** @type {const} */ ("now") };
   problems.push(
     { ...problem, kind: "broker refused login", claimed_name: "sensor", claimed_client: "<b>gw-hall", text: "as sensor: no" },
     { ...problem, kind: "client id shared", client: "sensor", client_id: "twin", text: "two take turns" },

@@ -12,15 +12,17 @@ use crate::services::traffic::MOST_CLIENTS;
 
 /// The busiest clients in one direction. One is missing without traffic, or if an unknown client could be busier.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct BusiestNow {
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) messages: Option<ClientShare>,
     /// Also missing if it is the same client.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) bytes: Option<ClientShare>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct ClientShare {
     /// An index into `by_client`.
     pub(crate) index: usize,

@@ -22,6 +22,7 @@ use crate::tools::shared::text::json_text;
 
 /// What an operator wants to know.
 #[derive(Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Report {
     /// The version of sizegate.
     pub(crate) version: String,
@@ -61,23 +62,24 @@ pub(crate) struct Report {
     /// Whether the clients are in several vhosts, so that the rows name these.
     pub(crate) has_vhosts: bool,
     /// The messages that were really refused. `refused` also counts those that a dry run has forwarded.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, ts(type = "ByDirection<Latest<Load>>"))]
     pub(crate) denied: Option<ByDirection<Latest<Load>>>,
     /// Why the broker blocks publishers, while it does.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) blocked_reason: Option<String>,
     pub(crate) search: Search,
     /// The rates of all clients together.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) now: Option<ByDirection<TrafficRate>>,
     pub(crate) busiest_now: ByDirection<BusiestNow>,
     /// When sizegate started, in seconds since 1970. None for snapshots.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) started_at: Option<u64>,
     /// Whether the largest sizes include those of earlier starts.
     pub(crate) has_earlier_sizes: bool,
     /// The oldest slot comes first, and the current one last.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) timeline: Option<Latest<Vec<SlotReport>>>,
     pub(crate) enforcement: Enforcement,
     pub(crate) attention: Vec<Attention>,
@@ -125,6 +127,7 @@ pub(crate) const SPAN_SECONDS: Latest<u64> = Latest {
 
 /// A client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct ClientName {
     /// Its names for people, or its address if it has none.
     pub(crate) name: String,
@@ -140,11 +143,13 @@ pub(crate) struct ClientName {
 
 /// A message, or several of the same user and address.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "Message"))]
 pub(crate) struct MessageReport {
     /// The client.
     #[serde(flatten)]
     pub(crate) client: ClientName,
     /// `send` or `receive`.
+    #[cfg_attr(test, ts(type = r#""send" | "receive""#))]
     pub(crate) direction: String,
     /// The address of the message.
     pub(crate) address: String,
@@ -153,6 +158,7 @@ pub(crate) struct MessageReport {
     /// Its limit; 0 is no limit.
     pub(crate) limit: u64,
     /// The flag that set the limit.
+    #[cfg_attr(test, ts(as = "String"))]
     pub(crate) rule: RuleLabel,
     /// The number of messages.
     pub(crate) messages: u64,
@@ -173,10 +179,12 @@ impl MessageReport {
 
 /// The messages of a client in one direction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct ClientDirection {
     /// Its limit for messages without an address; 0 is no limit.
     pub(crate) limit: u64,
     /// The flag that set the limit.
+    #[cfg_attr(test, ts(as = "String"))]
     pub(crate) rule: RuleLabel,
     /// Its messages.
     #[serde(flatten)]
@@ -185,10 +193,12 @@ pub(crate) struct ClientDirection {
 
 /// All messages in one direction.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "Totals"))]
 pub(crate) struct DirectionReport {
     /// The limit for most clients; 0 is no limit.
     pub(crate) limit: u64,
     /// The flag that sets it.
+    #[cfg_attr(test, ts(as = "String"))]
     pub(crate) rule: RuleLabel,
     /// The messages.
     #[serde(flatten)]
@@ -199,6 +209,7 @@ pub(crate) struct DirectionReport {
 
 /// What happens with another value for `--max-message-size` or `--max-receive-size`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct OtherLimit {
     /// The limit in bytes.
     pub(crate) limit: u64,
@@ -211,6 +222,7 @@ pub(crate) struct OtherLimit {
 
 /// The messages that another limit would refuse. A message with a rule keeps its limit.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct OtherRefusals {
     /// Their number.
     pub(crate) messages: u64,
@@ -220,6 +232,7 @@ pub(crate) struct OtherRefusals {
 
 /// The messages of one client that another limit would refuse.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct OtherRefusal {
     /// The name of the client.
     pub(crate) name: String,
@@ -229,6 +242,7 @@ pub(crate) struct OtherRefusal {
 
 /// One snapshot.
 #[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "Source"))]
 pub(crate) struct SourceReport {
     /// The host, with the first listener if several sizegates have that host.
     pub(crate) node: String,
@@ -242,6 +256,7 @@ pub(crate) struct SourceReport {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "Oversized"))]
 pub(crate) struct OversizedReport {
     #[serde(flatten)]
     pub(crate) message: MessageReport,
@@ -253,22 +268,23 @@ pub(crate) struct OversizedReport {
     /// The ids of the latest ones that have any, the newest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) ids: Vec<IdsReport>,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) outdated: Option<Outdated>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) found_by: FoundBy,
 
     /// The node that has seen them, if the facts are from snapshots.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) node: Option<String>,
 }
 
 /// The ids of one AMQP message.
 #[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "Ids"))]
 pub(crate) struct IdsReport {
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) message_id: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) correlation_id: Option<String>,
     /// The size of this message in bytes.
     pub(crate) size: u64,
@@ -285,6 +301,7 @@ impl IdsReport {
 
 /// The messages of a user or of a client.
 #[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "Group"))]
 pub(crate) struct GroupReport {
     pub(crate) name: String,
     /// The IP address of a client, or the number of listed clients of a user.
@@ -293,18 +310,20 @@ pub(crate) struct GroupReport {
     pub(crate) is_anonymous: bool,
     /// Its vhosts, as far as they are known.
     pub(crate) vhosts: BTreeSet<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) user: Option<String>,
     /// The client id.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) client: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) group: Option<String>,
     /// None for the row of all clients without a user, and for a user's part in one vhost.
     #[serde(flatten)]
+    #[cfg_attr(test, ts(skip))]
     pub(crate) selector: Option<RowSelector>,
     /// The rule of `--deny` that matches a client now.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, ts(as = "Option<String>"))]
     pub(crate) denied_by: Option<RuleLabel>,
     /// The nodes that have seen a client, if the facts are from snapshots.
     #[serde(skip)]
@@ -315,10 +334,10 @@ pub(crate) struct GroupReport {
     /// As in the log. Several are joined with commas.
     pub(crate) protocol: String,
     /// The open ones; none in a snapshot.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) connections: Option<u64>,
     /// Those of the last hour; none in a snapshot.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) logins: Option<u64>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) logins_is_lower_bound: bool,
@@ -360,6 +379,7 @@ impl GroupReport {
 
 /// Its messages in one direction, with the limit of the largest one.
 #[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "GroupWay"))]
 pub(crate) struct GroupDirection {
     pub(crate) largest: u64,
     /// The time since a message of about that size was last seen.
@@ -368,23 +388,25 @@ pub(crate) struct GroupDirection {
     pub(crate) largest_is_earlier: Latest<bool>,
     /// Whether that message was over the limit that was in force then.
     pub(crate) largest_was_over: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) largest_address: Option<String>,
     /// That message as a share of its limit.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) limit_percent: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) standing: Option<Closeness>,
     #[serde(flatten)]
+    #[cfg_attr(test, ts(skip))]
     pub(crate) now: Option<TrafficRate>,
     /// See [`Report::denied`].
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, ts(type = "Latest<Load>"))]
     pub(crate) denied: Option<Latest<Load>>,
     /// The messages in its busiest second; none for a sum of several clients.
     pub(crate) peak_messages_per_second: Option<Latest<u64>>,
     /// Only in a user's part for one vhost: its messages that each of the `other_limits` would refuse.
     /// Zeros at the end are left out.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) over_other_limits: Option<Latest<Vec<u64>>>,
     #[serde(flatten)]
     pub(crate) traffic: ClientDirection,
@@ -392,6 +414,7 @@ pub(crate) struct GroupDirection {
 
 /// The messages that clients have sent to an address since the start.
 #[derive(Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "Address"))]
 pub(crate) struct AddressReport {
     /// Ends with `…` if it stands for several addresses, or was shortened.
     pub(crate) address: String,
@@ -411,9 +434,10 @@ pub(crate) struct AddressReport {
     pub(crate) largest_age_seconds: Option<u64>,
     /// The limit of that message; 0 is no limit.
     pub(crate) limit: u64,
+    #[cfg_attr(test, ts(as = "String"))]
     pub(crate) rule: RuleLabel,
     /// That message as a share of its limit.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) limit_percent: Option<u64>,
     pub(crate) over_limit: u64,
     /// Whether only its load has earned it a row, so that it lacks the sizes and refusals that a shared row has.
@@ -421,6 +445,7 @@ pub(crate) struct AddressReport {
     pub(crate) is_lower_bound: bool,
     /// Its messages and bytes in the last hour. None in a snapshot, and for a row of several addresses.
     #[serde(flatten)]
+    #[cfg_attr(test, ts(skip))]
     pub(crate) load: Option<Load>,
     /// Marks `load`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -438,7 +463,9 @@ pub(crate) struct AddressReport {
 
 /// What a rule or a default limit has done.
 #[derive(Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "Rule"))]
 pub(crate) struct RuleReport {
+    #[cfg_attr(test, ts(as = "String"))]
     pub(crate) rule: RuleLabel,
     /// `size`, or the name of a quota.
     pub(crate) kind: String,
@@ -467,8 +494,10 @@ pub(crate) struct RuleReport {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) found_by: FoundBy,
 
+    #[cfg_attr(test, ts(type = "Load"))]
     pub(crate) refused: Load,
     /// The messages over its limit in a dry run.
+    #[cfg_attr(test, ts(type = "Load"))]
     pub(crate) would_refuse: Load,
     /// The events of a quota, as in `sizegate_throttled_total`.
     pub(crate) throttled: BTreeMap<String, u64>,
@@ -476,6 +505,7 @@ pub(crate) struct RuleReport {
 
 /// How a rule compares with the recent messages that it has forwarded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) enum Mark {
     #[serde(rename = "near")]
     Near,

@@ -18,6 +18,7 @@ use crate::tools::shared::text::{denied_clients, is_near};
 
 /// Whether sizegate refuses anything.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) enum Enforcement {
     #[serde(rename = "enforced")]
     Enforced,
@@ -30,6 +31,7 @@ pub(crate) enum Enforcement {
 
 /// How the largest message of a user or a client compares with its limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Closeness {
     Near,

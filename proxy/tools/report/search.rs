@@ -29,6 +29,7 @@ use crate::services::traffic::ProblemReport;
 pub(crate) type FoundBy = Vec<usize>;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Search {
     pub(crate) terms: Vec<Terms>,
     /// For the rows of these two tables, which have no field `found_by`.

@@ -20,6 +20,7 @@ use crate::tools::shared::draft::shell_word;
 
 /// Each variant is a key of a row.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum RowSelector {
     Selector(String),

@@ -13,6 +13,7 @@ use crate::services::traffic::{Latest, Load, Loads, MOST_CLIENTS, Party, Slot, T
 
 /// The forwarded messages, as an average of about the last ten seconds.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct TrafficRate {
     pub(crate) bytes_per_second: f64,
     pub(crate) messages_per_second: f64,
@@ -31,6 +32,7 @@ impl TrafficRate {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "Slot"))]
 pub(crate) struct SlotReport {
     /// The time since it began.
     pub(crate) age_seconds: u64,
@@ -64,30 +66,35 @@ impl SlotReport {
 
 /// Each list has the five with the most bytes and the five with the most messages, the most bytes first.
 #[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct BusyLists {
     pub(crate) users: Vec<BusyReport>,
     pub(crate) clients: Vec<BusyReport>,
     /// All forwarded messages of the slot. The lists count no others.
+    #[cfg_attr(test, ts(type = "Load"))]
     pub(crate) forwarded: Load,
     /// Those of them whose client is unknown, because a table was full. They may belong to any client.
+    #[cfg_attr(test, ts(type = "Load"))]
     pub(crate) unattributed: Load,
     /// Those whose user is unknown too.
+    #[cfg_attr(test, ts(type = "Load"))]
     pub(crate) unattributed_to_users: Load,
 }
 
 /// The part of a user or a client in a slot. Only a client has the optional fields.
 #[derive(Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "Busy"))]
 pub(crate) struct BusyReport {
     pub(crate) name: String,
     pub(crate) messages: u64,
     pub(crate) bytes: u64,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) user: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) client: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) vhost: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) peer: Option<IpAddr>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) found_by: FoundBy,

@@ -17,6 +17,7 @@ use self::history::{Period, Sums};
 pub(crate) type Figures<T> = ByDirection<Latest<T>>;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct ByDirection<T> {
     pub(crate) sent: T,
     pub(crate) received: T,
@@ -24,6 +25,7 @@ pub(crate) struct ByDirection<T> {
 
 /// A value for the last hour and one for the last day.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Latest<T> {
     /// For the last hour.
     pub hour: T,
@@ -33,6 +35,7 @@ pub(crate) struct Latest<T> {
 
 /// Some messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Count<T = u64> {
     pub(crate) messages: T,
     pub(crate) bytes: T,

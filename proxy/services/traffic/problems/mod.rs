@@ -74,28 +74,30 @@ impl ListedProblem {
 
 /// A problem as `sizegate top` shows it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "Problem"))]
 pub(crate) struct ProblemReport {
     /// The message of its log line, such as `client rejected`.
+    #[cfg_attr(test, ts(as = "String"))]
     pub(crate) kind: ProblemKind,
     /// The user, or else the client id, of a client that the broker has accepted.
     pub(crate) client: Option<String>,
     /// The client id, if the problem concerns only one client of that user.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) client_id: Option<String>,
     /// The client id, for as long as only one client of that user, or of that IP address, has had this problem.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) sole_id: Option<String>,
     /// The [`client_hash`] of each client with a name that has had it. None if these are over [`MAX_LINKED`], or unknown.
     #[serde(skip)]
     pub(crate) clients: Option<BTreeSet<u64>>,
     /// The vhost of that client.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) vhost: Option<String>,
     /// The name in a refused, held or denied login. Anybody can claim it, so the problem belongs to no user's row.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) claimed_name: Option<String>,
     /// The client id of the latest client, if that has claimed a user too and the broker has not accepted it.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) claimed_client: Option<String>,
     /// Up to [`MAX_OF_KIND`] such ids of the clients before it, so that a filter finds them too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -108,36 +110,38 @@ pub(crate) struct ProblemReport {
     /// An error, a rule or an address. Scripts compare it with their rules, so further words belong in `hint`.
     pub(crate) text: String,
     /// The rate, the connection limit or the denial that has caused it.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, ts(as = "Option<String>"))]
     pub(crate) rule: Option<RuleLabel>,
     /// Why that rule has applied the last time, or what to change.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) hint: Option<String>,
     /// How often it happened.
     pub(crate) count: u64,
     /// The different client ids and IP addresses of a denial, up to [`MAX_COUNTED`]. `count` also grows with each retry.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) id_count: Option<usize>,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) peer_count: Option<usize>,
     /// What the views show instead of the latest client, if there are several of either.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) who: Option<String>,
     /// The bytes of a delayed client that wait in sizegate now.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) waiting_bytes: Option<u64>,
     /// The time since it last happened.
     pub(crate) age_seconds: u64,
     /// The node that has had it, if the facts are from snapshots.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) node: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) outdated: Option<Outdated>,
     pub(crate) recency: Recency,
 }
 
 /// Whether a problem or a refusal is still happening. The most urgent comes first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Recency {
     /// It lasts, or has just happened.
@@ -150,6 +154,7 @@ pub(crate) enum Recency {
 
 /// Why a problem or a refusal no longer describes the present. Only the maker of a whole report can tell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) enum Outdated {
     #[serde(rename = "ended")]
     Ended,

@@ -25,37 +25,40 @@ use crate::services::traffic::{Outdated, Recency};
 use crate::tools::shared::text::{bytes, count, exact_limit};
 
 #[derive(Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct Attention {
     pub(crate) kind: Concern,
     pub(crate) severity: Severity,
     pub(crate) recency: Recency,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) outdated: Option<Outdated>,
     /// A sender or a rule; empty for a problem of the whole site.
     pub(crate) name: String,
     /// What the views show instead of that name, which may be that of a whole fleet.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) who: Option<String>,
     /// For an entry about the sizes of a user, the index in `by_client` of the client in `who`.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) client_row: Option<usize>,
     pub(crate) summary: String,
     pub(crate) detail: String,
     /// What a terminal shows instead. It begins with the size and the limit, because a narrow one cuts off the end.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) brief: Option<String>,
     /// The bytes that wait for its rate. Each view writes them in its own units.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) waiting_bytes: Option<u64>,
     pub(crate) count: u64,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) age_seconds: Option<u64>,
     #[serde(flatten)]
+    #[cfg_attr(test, ts(skip))]
     pub(crate) largest: Option<SizeAndLimit>,
     /// The rule of that limit. Scripts expect a size wherever they find this key.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, ts(as = "Option<String>"))]
     pub(crate) rule: Option<RuleLabel>,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) row: Option<RowIndex>,
     /// Indexes into `oversized`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -75,6 +78,7 @@ pub(crate) struct Attention {
 
 /// The most urgent first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Concern {
     #[default]
@@ -88,6 +92,7 @@ pub(crate) enum Concern {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Severity {
     Alarm,
@@ -97,6 +102,7 @@ pub(crate) enum Severity {
 
 /// The size of a message beside its limit.
 #[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct SizeAndLimit {
     pub(super) size: u64,
     limit: u64,
@@ -104,6 +110,7 @@ pub(crate) struct SizeAndLimit {
 
 /// A row of one of the report's tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 #[serde(tag = "table", content = "index", rename_all = "snake_case")]
 pub(crate) enum RowIndex {
     ByUser(usize),

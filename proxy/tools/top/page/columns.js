@@ -1,7 +1,7 @@
 // The columns and cells that several tables share.
 
 /** @import { Content } from "./dom.js" */
-/** @import { Address, Attention, Group, Message, Peak, Report } from "./report.js" */
+/** @import { Address, Attention, Group, GroupWay, Message, Report } from "./report.js" */
 /** @import { Column } from "./table.js" */
 import { joined, note, quiet, tag } from "./dom.js";
 import { isFiltered } from "./filter.js";
@@ -70,6 +70,12 @@ export const SENDERS = {
   cell: row => joined(row.senders.map(clientLink)),
   layout: "prose",
 };
+
+/**
+ * A largest message with its limit.
+ * @typedef {Pick<Address, "largest" | "largest_is_lower_bound" | "largest_age_seconds" | "limit" | "rule" | "limit_percent">
+ *   & Pick<GroupWay, "standing">} Peak
+ */
 
 /** @type {Column<Peak>} */
 export const LARGEST = {

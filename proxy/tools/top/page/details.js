@@ -1,7 +1,10 @@
 // All about one user, client, address or rule, in a dialog.
 
+/** @import { Peak } from "./columns.js" */
 /** @import { Content } from "./dom.js" */
-/** @import { ClientNames, Group, Oversized, Peak, Problem, Report, Span, Way } from "./report.js" */
+/** @import { Group, Oversized, Problem, Report } from "./report.js" */
+/** @import { View } from "./view.js" */
+/** @import { ClientNames, Span } from "./words.js" */
 import { SENDERS, SHARE, atLeast, estimate, groupColumns, groupKey } from "./columns.js";
 import { byId, copyText, joined, note, quiet, render, tag } from "./dom.js";
 import { rowsAt } from "./filter.js";
@@ -122,7 +125,7 @@ const groupDetails = (report, group) => [
 /**
  * @param {Report} report
  * @param {Group} group
- * @param {Way} way
+ * @param {View["way"]} way
  */
 function wayPart(report, group, way) {
   const traffic = group[way];
@@ -185,7 +188,7 @@ const refusalPart = (report, rows) => detailPart(`Over the limit ${period(report
 /** @type {(report: Report, rows: Problem[]) => Content} */
 const problemPart = (report, rows) => detailPart("Problems", problemTable(report, "Its problems", rows, MAX_DETAIL_ROWS) ?? note("None."));
 
-/** @type {(report: Report, kind: "user" | "client", rows: Group[], way: Way) => Content} */
+/** @type {(report: Report, kind: "user" | "client", rows: Group[], way: View["way"]) => Content} */
 function memberPart(report, kind, rows, way) {
   const columns = groupColumns(report, way);
   const { from, now, pace, volume, share, over } = columns;

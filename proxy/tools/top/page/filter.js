@@ -1,6 +1,6 @@
 // Finds the rows of each table that match the filter. The report says by which terms each row is found.
 
-/** @import { Busy, Findable, Report } from "./report.js" */
+/** @import { Busy, Report } from "./report.js" */
 import { note, tag } from "./dom.js";
 import { matchesTerm, selectorsOf } from "./terms.js";
 import { link, view } from "./view.js";
@@ -23,7 +23,7 @@ export function findMatches(report) {
   const keeps = (foundBy = []) => hits.every(hit => foundBy.some(index => hit[index]));
   /**
    * Of a row that does not match, the parts for single vhosts may.
-   * @type {<Row extends Findable & {by_vhost?: Row[]}>(rows: Row[]) => Row[]}
+   * @type {<Row extends {found_by?: number[], by_vhost?: Row[]}>(rows: Row[]) => Row[]}
    */
   const kept = rows => rows.flatMap(row => keeps(row.found_by) ? [row] : kept(row.by_vhost ?? []));
 

@@ -1,7 +1,7 @@
 // The tab Limits: the rules, the histogram, and the suggested limits file.
 
 /** @import { Matches } from "./filter.js" */
-/** @import { Report, Rule, Volume } from "./report.js" */
+/** @import { Load, Report, Rule } from "./report.js" */
 /** @import { Column } from "./table.js" */
 import { LARGEST, LIMIT, RULE } from "./columns.js";
 import { byId, control, copyText, quiet, render, tag, titled } from "./dom.js";
@@ -115,6 +115,6 @@ function showSuggestion(text) {
   control("copy").disabled = !text;
 }
 
-/** @type {(volume: Volume, limit: number, what: string) => string[]} */
+/** @type {(volume: Load, limit: number, what: string) => string[]} */
 const volumeText = (volume, limit, what) =>
   volume.messages ? [`${count(volume.messages)} ${what} (${sizeBeside(volume.bytes, limit)} in total)`] : [];

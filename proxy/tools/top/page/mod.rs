@@ -5,6 +5,8 @@
 //! other origin is allowed.
 
 mod document;
+#[cfg(test)]
+mod types;
 
 use http_body_util::Full;
 use hyper::body::Bytes;

@@ -2,7 +2,7 @@
 // #/traffic?filter=shop&span=day
 
 /** @import { Attributes, Content, Tag } from "./dom.js" */
-/** @import { ClientNames } from "./report.js" */
+/** @import { ClientNames } from "./words.js" */
 import { joined, quiet, selectedRange, tag } from "./dom.js";
 import { AFTER_USER, nameParts } from "./words.js";
 

@@ -1,6 +1,12 @@
 // Numbers, sizes and times as text.
 
-/** @import { ClientNames, Report, Span } from "./report.js" */
+/** @import { ClientName, Group, Report } from "./report.js" */
+
+/** @typedef {keyof Report["covered_seconds"]} Span */
+/**
+ * What the rows of clients, messages and slots say about their client.
+ * @typedef {Pick<ClientName, "name"> & Partial<Pick<ClientName, "user" | "client" | "vhost"> & Pick<Group, "vhosts">>} ClientNames
+ */
 
 export const AFTER_USER = " › ";
 export const SAMPLED = "Messages of up to 8 KiB are only sampled, so a rare address may have no row.";
