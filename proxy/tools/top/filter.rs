@@ -1,6 +1,6 @@
 //! Compares a filter with the terms that [`search`](crate::tools::report::search) has given to each row.
 //!
-//! `page/terms.js` does that in a browser, and `tests/page/filter.mjs` runs one table of cases against both.
+//! `page/terms.js` and `page/filter.js` do that in a browser. `tests/page/filter.mjs` requires the same rows of both.
 
 use std::net::IpAddr;
 
@@ -11,6 +11,7 @@ use crate::tools::report::attention::Attention;
 use crate::tools::report::search::{FoundBy, selectors, split_selector};
 use crate::tools::report::timeline::{BusyLists, BusyReport};
 use crate::tools::report::{AddressReport, GroupReport, OtherRefusal, Report};
+use crate::tools::shared::text::AFTER_USER;
 
 /// A filter, applied to one report. An empty one keeps all rows.
 #[derive(Debug)]
@@ -24,6 +25,8 @@ pub(super) struct Filter<'a> {
 
 impl<'a> Filter<'a> {
     pub(super) fn new(report: &'a Report, text: &str) -> Self {
+        // A name may be copied from the screen.
+        let text = text.replace(AFTER_USER, " ");
         let selectors = match &*unquoted(text.trim()) {
             "" => Vec::new(),
             text => selectors(&text.to_uppercase()),

@@ -17,7 +17,7 @@ pub(crate) fn facts(listen: &str) -> Facts {
     }
 }
 
-fn refusal(address: &str) -> gate::Refusal {
+pub(super) fn refusal(address: &str) -> gate::Refusal {
     gate::Refusal {
         direction: policy::Direction::ToBroker,
         verdict: policy::VerdictKind::Denied,

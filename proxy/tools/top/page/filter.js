@@ -7,7 +7,7 @@ import { link, view } from "./view.js";
 
 /** @typedef {ReturnType<typeof findMatches>} Matches */
 
-export const isFiltered = () => view.filter.trim() !== "";
+export const isFiltered = () => selectorsOf(view.filter).length > 0;
 
 /** @type {<Row>(rows: Row[], indexes?: number[]) => Row[]} */
 export const rowsAt = (rows, indexes = []) => indexes.map(index => rows[index]);
@@ -34,9 +34,8 @@ export function findMatches(report) {
     /** Those of them that it finds by their own name, and not by that of a sender. */
     namedAddresses: () => kept(report.by_address).filter(row => findsAny([`address:${row.address}`])),
     /** Whether it finds a user or a client by a name of its own. */
-    namesSender: () => [...report.by_user, ...report.by_client].some(row => findsAny([
-      `text:${row.name}`, `user:${row.user ?? ""}`, `client:${row.client ?? ""}`, `peer:${row.from}`, ...row.vhosts.map(vhost => `vhost:${vhost}`),
-    ])),
+    namesSender: () => report.by_user.some(row => findsAny([`user:${row.name}`, ...row.vhosts.map(vhost => `vhost:${vhost}`)]))
+      || report.by_client.some(row => findsAny([`text:${row.name}`, `peer:${row.from}`, ...row.client ? [`client:${row.client}`] : []])),
     largest: report.largest.filter((_, at) => keeps(search.largest[at])),
     oversized: kept(report.oversized),
     problems: report.problems.filter((_, at) => keeps(search.problems[at])),

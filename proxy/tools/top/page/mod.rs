@@ -6,6 +6,8 @@
 
 mod document;
 #[cfg(test)]
+mod filter_cases;
+#[cfg(test)]
 mod types;
 
 use http_body_util::Full;

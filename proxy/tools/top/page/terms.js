@@ -4,15 +4,22 @@ import { AFTER_USER } from "./words.js";
 
 /** `document.rs` inserts the kinds of selectors, as alternatives of a pattern. */
 const KINDS = "/* KINDS */".toUpperCase();
-const SELECTOR = new RegExp(`^\\s*(${KINDS}):(.*)$`, "s");
+/** The spaces of Rust, which differ from `\s` in two characters. */
+const SPACE = String.raw`\p{White_Space}`;
+const OUTER_SPACES = new RegExp(`^${SPACE}+|${SPACE}+$`, "gu");
+const SELECTOR = new RegExp(`^${SPACE}*(${KINDS}):(.*)$`, "su");
+const BEFORE_SELECTOR = new RegExp(`,(?=${SPACE}*(?:${KINDS}):)`, "u");
+
+/** @param {string} text */
+const trimmed = text => text.replace(OUTER_SPACES, "");
 
 /**
  * The parts of a filter, in capitals. A row has to match all of them. A name may be copied from the page.
  * @type {(filter: string) => string[]}
  */
 export function selectorsOf(filter) {
-  const text = unquoted(filter.trim()).replaceAll(AFTER_USER, " ");
-  return text ? text.toUpperCase().split(new RegExp(`,(?=\\s*(?:${KINDS}):)`)) : [];
+  const text = unquoted(trimmed(filter.replaceAll(AFTER_USER, " ")));
+  return text ? text.toUpperCase().split(BEFORE_SELECTOR) : [];
 }
 
 /**
@@ -37,7 +44,7 @@ export function matchesTerm(selector, term) {
   // It may be a pasted rule with its size.
   if (wanted && wanted !== kind) return value.endsWith(selector);
 
-  const pattern = wanted ? rest.trim() : selector;
+  const pattern = wanted ? trimmed(rest) : selector;
   if (kind === "PEER" && pattern.includes("/")) return pattern === value || isInNetwork(pattern, value);
   if (kind !== "ADDRESS" && kind !== "VHOST") return fitsPattern(pattern, value);
 
@@ -64,21 +71,34 @@ function fitsPattern(pattern, text) {
 
 /** @type {(network: string, address: string) => boolean} */
 function isInNetwork(network, address) {
-  const [, first = "", length] = /^(.*)\/(\d+)$/.exec(network) ?? [];
+  const [, first = "", length = ""] = /^(.*)\/(\d+)$/.exec(network) ?? [];
   const [own, other] = [first, address].map(bitsOf);
-  return own !== "" && own.length === other.length && Number(length) <= own.length && other.startsWith(own.slice(0, Number(length)));
+  const isValid = own !== "" && Number(length) <= own.length && length.length <= String(own.length).length;
+  return isValid && own.length === other.length && other.startsWith(own.slice(0, Number(length)));
 }
 
 /**
- * An IP address in binary digits; empty for any other text.
+ * An IP address in binary digits; empty for any text that a rule would not accept as one.
  * @type {(address: string) => string}
  */
-function bitsOf(address) {
-  /** @type {(numbers: string[], base: number, width: number) => string} */
-  const bits = (numbers, base, width) => numbers.map(number => parseInt(number, base).toString(2).padStart(width, "0")).join("");
-  if (/^\d+(\.\d+){3}$/.test(address)) return bits(address.split("."), 10, 8);
-  if (!/^[\dA-F]*(:[\dA-F]*){2,7}$/.test(address)) return "";
+const bitsOf = address => address.includes(":") ? ipv6Bits(address) : ipv4Bits(address);
 
-  const [head, tail] = address.split("::").map(half => bits(half ? half.split(":") : [], 16, 16));
-  return tail === undefined ? head : head.padEnd(128 - tail.length, "0") + tail;
+/** @param {string} address */
+function ipv4Bits(address) {
+  const numbers = address.split(".");
+  const isValid = numbers.length === 4 && numbers.every(number => /^(0|[1-9]\d*)$/.test(number) && Number(number) < 256);
+  return isValid ? numbers.map(number => Number(number).toString(2).padStart(8, "0")).join("") : "";
+}
+
+/** @param {string} address */
+function ipv6Bits(address) {
+  /** @param {string} group may be an IPv4 address, as in `::ffff:10.0.0.1` */
+  const groupBits = group => /^[\dA-F]{1,4}$/.test(group) ? parseInt(group, 16).toString(2).padStart(16, "0") : ipv4Bits(group);
+  const halves = address.split("::").map(half => half ? half.split(":").map(groupBits) : []);
+  // An IPv4 address can only come last.
+  if (halves.length > 2 || halves.flat().includes("") || /\..*:/.test(address)) return "";
+
+  const [head, tail] = halves.map(groups => groups.join(""));
+  if (tail === undefined) return head.length === 128 ? head : "";
+  return head.length + tail.length < 128 ? head.padEnd(128 - tail.length, "0") + tail : "";
 }

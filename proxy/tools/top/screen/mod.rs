@@ -35,7 +35,6 @@ use self::controls::Controls;
 use super::filter::Filter;
 use super::tables::{TableScope, Tone};
 use crate::tools::report::Report;
-use crate::tools::shared::text::AFTER_USER;
 use crate::tools::shared::text::exact_limit;
 
 #[derive(Debug)]
@@ -102,8 +101,7 @@ impl Screen {
         } = &mut self.controls;
         let scope = TableScope {
             report: &self.report,
-            // A name may be copied from the screen.
-            filter: Filter::new(&self.report, &query.filter.replace(AFTER_USER, " ")),
+            filter: Filter::new(&self.report, &query.filter),
             query,
             limit: exact_limit,
             is_printed: false,
