@@ -1,4 +1,4 @@
-//! The kinds of selectors, and sets of them.
+//! The kinds of selectors, and sets of kinds.
 //!
 //! To add a kind, add its variant here and its field to [`Identity`](crate::Identity), and follow the compiler.
 
