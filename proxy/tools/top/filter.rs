@@ -186,7 +186,8 @@ fn unquoted(text: &str) -> String {
 
 /// Plain text matches any part of a term. A selector or a pattern has to match all of it, as in a rule.
 fn matches(selector: &str, term: &str) -> bool {
-    let term = term.to_uppercase();
+    // A name may contain the separator that a filter has lost.
+    let term = term.replace(AFTER_USER, " ").to_uppercase();
     let (kind, value) = term.split_once(':').unwrap_or_default();
     let pattern = match split_selector(selector) {
         None if value.contains(selector) => return true,

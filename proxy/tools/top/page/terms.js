@@ -37,7 +37,8 @@ function unquoted(text) {
  */
 export function matchesTerm(selector, term) {
   const kind = term.slice(0, term.indexOf(":")).toUpperCase();
-  const value = term.slice(kind.length + 1).toUpperCase();
+  // A name may contain the separator that a filter has lost.
+  const value = term.slice(kind.length + 1).replaceAll(AFTER_USER, " ").toUpperCase();
   const [, wanted, rest] = SELECTOR.exec(selector) ?? [];
   // A selector may also be a name such as `user:7`, or the start of a pasted rule.
   if (value.includes(selector) && (!wanted || kind !== "TEXT" || selector.includes("="))) return true;
