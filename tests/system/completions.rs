@@ -9,7 +9,10 @@ fn bash_completes_the_subcommands_and_their_own_flags() {
     for (words, offered) in [
         ("t", "top"),
         ("--lin", "--linger"),
-        ("help ''", "top suggest snapshot plan verify explain"),
+        (
+            "help ''",
+            "top refusals suggest snapshot plan verify explain",
+        ),
         ("top ''", "--help --once --json --filter --from"),
         ("suggest --m", "--merge"),
         ("explain --limits", "--limits-file"),
