@@ -92,7 +92,7 @@ fn best_match(record: &Record, filter: &str) -> Option<Match> {
     matches.min()
 }
 
-/// The records, without the columns that are empty in all of them.
+/// The records as a table. A column without any value is left out.
 fn table(records: &[&Record]) -> TitledTable {
     let rows = Vec::from_iter(records.iter().map(|record| cells(record)));
     let is_used = |column: usize| {

@@ -1,4 +1,4 @@
-//! `plan` never passes a rule under which the gate then refuses, denies or delays what it has seen.
+//! If `plan` passes a rule, the gate refuses, denies and delays no observed client under that rule.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -244,7 +244,7 @@ fn amount_text(quota: &Quota) -> String {
     format!("{amount}/{}", unit.unwrap_or(&period))
 }
 
-/// The version of this program. Each answer but a snapshot has it as its key `version`.
+/// The version of this program. Each answer but a snapshot and the records has it as its key `version`.
 pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The answer instead of the records.
 pub(crate) const MEMORY_SHORT: &str = "memory is short, so sizegate cannot list its records now; try again, or raise its memory limit";

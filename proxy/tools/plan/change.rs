@@ -1,6 +1,6 @@
 //! A node's limits before and after its limits file is replaced. The flags of its command line stay.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::HashMap;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -76,24 +76,6 @@ impl PlannedChange {
             then,
             replaces_flags,
         })
-    }
-
-    /// Those of these rules that name a group with a new member.
-    pub(super) fn widened_rules<'r>(
-        &self,
-        rules: impl Iterator<Item = &'r RuleLabel>,
-    ) -> BTreeSet<&'r str> {
-        let [now, then] = [&self.now, &self.then].map(|limits| {
-            let groups = limits.spec.groups.iter();
-            let members = groups.flat_map(|it| it.users.iter().map(move |user| (&it.name, user)));
-            HashSet::<_>::from_iter(members)
-        });
-        let widened = HashSet::<_>::from_iter(then.difference(&now).map(|&(group, _)| group));
-        let is_widened =
-            |it: &Selector| matches!(it, Selector::Group(name) if widened.contains(name));
-
-        let of_groups = rules.filter(|rule| rule.selectors().iter().any(is_widened));
-        of_groups.map(|rule| &**rule).collect()
     }
 }
 

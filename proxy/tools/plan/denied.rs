@@ -77,7 +77,7 @@ fn all_seen(observed: &Observed) -> impl Iterator<Item = Seen<'_>> {
             client: problem.client_id.as_deref(),
             peer,
             note: None,
-            is_mqtt: true,
+            syntax: AddressSyntax::Topic,
         })
     });
 
@@ -142,8 +142,20 @@ pub(super) fn new_rules(change: &PlannedChange) -> BTreeSet<&str> {
 
 /// The new rules, and the rules for a group with a new member.
 fn widened_rules(change: &PlannedChange) -> BTreeSet<&str> {
+    let [now, then] = [&change.now, &change.then].map(|limits| {
+        let groups = limits.spec.groups.iter();
+        let members = groups.flat_map(|it| it.users.iter().map(move |user| (&it.name, user)));
+        HashSet::<_>::from_iter(members)
+    });
+    let widened = HashSet::<_>::from_iter(then.difference(&now).map(|&(group, _)| group));
+    let is_widened = |it: &Selector| matches!(it, Selector::Group(name) if widened.contains(name));
+
     let all = change.then.spec.denied.iter().map(|denial| &denial.rule);
-    &change.widened_rules(all) | &new_rules(change)
+    let of_groups = all.filter(|rule| rule.selectors().iter().any(is_widened));
+    of_groups
+        .map(|rule| &**rule)
+        .chain(new_rules(change))
+        .collect()
 }
 
 /// Why further clients may be denied.
@@ -167,7 +179,8 @@ struct Seen<'a> {
     peer: IpAddr,
     /// One of its messages, which knows its other names.
     note: Option<&'a Note>,
-    is_mqtt: bool,
+    /// A guess, for a client without a note.
+    syntax: AddressSyntax,
 }
 
 impl<'a> Seen<'a> {
@@ -179,7 +192,10 @@ impl<'a> Seen<'a> {
             peer,
             note,
             // Most AMQP clients have a vhost, and most MQTT clients have none.
-            is_mqtt: names.vhost.is_none(),
+            syntax: match names.vhost {
+                Some(_) => AddressSyntax::Name,
+                None => AddressSyntax::Topic,
+            },
         }
     }
 
@@ -195,12 +211,10 @@ impl<'a> Seen<'a> {
             user: self.user,
             client: self.client,
         };
-        let syntax = match (self.note, self.is_mqtt) {
-            (Some(note), _) => return note.names_with(who),
-            (None, true) => AddressSyntax::Topic,
-            (None, false) => AddressSyntax::Name,
-        };
-        ClientNames::new(who, split_user(&who, syntax), syntax)
+        match self.note {
+            Some(note) => note.names_with(who),
+            None => ClientNames::new(who, split_user(&who, self.syntax), self.syntax),
+        }
     }
 
     /// The rule that would deny it, unless it is denied today.

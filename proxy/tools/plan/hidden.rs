@@ -286,21 +286,16 @@ impl<'a> HiddenMessages<'a> {
             return None;
         }
 
-        let Identity {
-            vhost,
-            user,
-            client,
-            ..
-        } = note.identity();
+        let own = noted(note);
         let part = PartlyKnown {
             who: Identity {
-                vhost,
-                user,
-                client,
+                vhost: own.who.vhost,
+                user: own.who.user,
+                client: own.who.client,
                 ..all.who
             },
-            known: note.known() & ClientKey::KINDS | all.known & !ClientKey::KINDS,
-            has_aliases: note.has_aliases() || note.may_lack_alias(),
+            known: own.known & ClientKey::KINDS | all.known & !ClientKey::KINDS,
+            has_aliases: own.has_aliases,
             ..all.clone()
         };
         Some((part, note.size.min(class.accepted_size())))

@@ -9,7 +9,7 @@ use policy::{Quota, Share};
 use super::change::PlannedChange;
 use crate::tools::report::observed::Observed;
 
-/// The reason for each rule whose change may restrain a client that is free today.
+/// A sentence for each rate or connection limit that may newly delay or hold a client.
 pub(super) fn doubts(change: &PlannedChange, observed: &[&Observed]) -> Vec<String> {
     let PlannedChange { now, then, .. } = change;
     let ends_dry_run = now.is_dry_run() && !then.is_dry_run();

@@ -1,4 +1,4 @@
-//! The folder of `--state-dir`, and the files in it. Each call may wait for the disk.
+//! The folder of `--state-dir` and its files. Each call may wait for the disk.
 //!
 //! A file is replaced only while this process has the lock of the folder, and only if it still holds what this process
 //! has last read or written. So neither a second process nor a volume that is mounted late loses anything.
@@ -25,7 +25,7 @@ pub(super) struct Folder {
 /// What this process knows of one file in its folder.
 pub(super) struct StoredFile {
     name: &'static str,
-    /// The [`Folder::identity`] at the last read or write.
+    /// The [`Folder::identity`] at the last read or check.
     folder: Option<(u64, u64)>,
     /// The hash of the file as it was last read or written; none if there was no file.
     known: Option<u64>,
@@ -144,7 +144,6 @@ impl Folder {
             .inspect_err(|_| self.remove_draft())?;
         file.known = Some(hash(bytes));
         file.stamp = stamp(&path);
-        file.folder = self.identity();
         Ok(sync_folder(&self.lock.folder)?)
     }
 
@@ -167,7 +166,10 @@ impl Folder {
 
     fn check_unchanged(&self, file: &mut StoredFile) -> Result<(), StateError> {
         let path = self.path_of(file.name);
-        let is_same_folder = std::mem::replace(&mut file.folder, self.identity()) == file.folder;
+        let folder = self.identity();
+        let is_same_folder = file.folder == folder;
+        file.folder = folder;
+
         // After a broker's `chown -R`, the file is unreadable, but the rename needs only the folder.
         if file.stamp.is_some() && file.stamp == stamp(&path) {
             return Ok(());

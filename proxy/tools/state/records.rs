@@ -79,7 +79,7 @@ impl RecordSaver {
 }
 
 pub(super) const RECORDS_FILE: &str = "refusals.jsonl";
-/// A lasting flood must not wear out an SD card. A full table is then saved about every 20 minutes.
+/// A lasting flood must not wear out an SD card. A full table is then saved about every 25 minutes.
 const MAX_BYTES_A_SECOND: usize = 4 << 10;
 /// A longer file counts as this long, so that no product overflows.
 const MAX_FILE: usize = 1 << 28;

@@ -369,8 +369,8 @@ impl Connection {
             return Err(unexpected());
         };
         let direction = from.direction();
-        // The headers CC and BCC name further routing keys, which may have lower limits.
         let is_shown = recorder.wants(direction, size);
+        // The headers CC and BCC name further routing keys, which may have lower limits.
         let is_judged =
             || limits.heeds_addresses(direction) && !limits.allow_anywhere(direction, size);
         let is_copied = matches!(method, ContentMethod::Publish(_))

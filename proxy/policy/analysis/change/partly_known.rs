@@ -21,7 +21,7 @@ pub struct PartlyKnown<'a> {
     pub syntax: AddressSyntax,
     /// The client of the example.
     pub who: Identity<'a>,
-    /// The kinds of names that all have in common with it. A rule for any other kind may match.
+    /// The kinds of names that all messages share with the example. A rule for any other kind may match.
     pub known: KindSet,
     /// Whether rules also see a client under further names, such as the subject of a token. The lowest limit applies.
     pub has_aliases: bool,

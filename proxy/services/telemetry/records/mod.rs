@@ -1,7 +1,7 @@
 //! The latest refusals, one record for each.
 //!
 //! When the table is full, the user with the most records loses one: the oldest of its client with the most records. So a
-//! flooder displaces nobody else, whether it shares its user with a fleet or changes its client id.
+//! flooder displaces no other sender, whether it shares its user with a fleet or changes its client id.
 
 mod format;
 #[cfg(test)]

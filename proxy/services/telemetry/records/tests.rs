@@ -33,7 +33,7 @@ fn only_equal_refusals_of_one_second_share_a_record() {
 }
 
 #[test]
-fn a_flooder_displaces_nobody_else() {
+fn a_flooder_displaces_no_other_sender() {
     let long = "x".repeat(256);
     for (user, changes_id, id, kept) in [
         ("flooder", false, "", MAX_RECORDS..=MAX_RECORDS),

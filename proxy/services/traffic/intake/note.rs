@@ -247,7 +247,8 @@ impl Note {
         !self.names_with(self.identity()).others.is_empty()
     }
 
-    /// Whether its client may have had a token whose subject is not noted. Beside a user name, that makes the name unverified.
+    /// Whether the subject of a token may be missing. A token beside another user name needs no test here, because that
+    /// name is noted as unverified.
     pub(crate) fn may_lack_alias(&self) -> bool {
         let is_of_certificate = |user: &String| user.contains('=');
         self.aliases.is_none() && self.client.user.as_ref().is_none_or(is_of_certificate)
