@@ -42,7 +42,10 @@ groups:
       # Messages.
 
       - alert: SizegateLimitApproached
-        expr: sizegate_rule_largest_bytes / (sizegate_rule_limit_bytes > 0) >= 0.8
+        # The last part has no vhost. It finds the messages that a reload has brought near a limit.
+        expr: >-
+          sizegate_rule_near_limit_bytes / ignoring (vhost) group_left (sizegate_rule_limit_bytes > 0) >= 0.8
+          or ignoring (vhost) sizegate_rule_largest_bytes / (sizegate_rule_limit_bytes > 0) >= 0.8
         labels:
           severity: warning
         annotations:
@@ -125,7 +128,7 @@ groups:
             addresses. If sizegate_memory_evictions_total has risen too, raise the memory limit instead.
 
       - alert: SizegateClientsThrottled
-        expr: increase(sizegate_throttled_total{event=~"delayed|held"}[5m]) > 0
+        expr: increase(sizegate_throttled_total{event=~"delayed|refused|held"}[5m]) > 0
         for: 10m
         labels:
           severity: warning

@@ -33,8 +33,8 @@ use std::sync::Arc;
 pub use analysis::{
     Choice, Comparison, Difference, Effect, Explanation, KeeperRule, Lowering, Origin, PartlyKnown,
     Question, RuleList, RuleReach, RulesInForce, ShadowedRule, Surplus, UnitedRule, WhyNot,
-    differences, explain_action, explain_quotas, lifted_quotas, mistake, shadowed_ids,
-    shadowed_rules, united,
+    differences, explain_action, explain_excess, explain_quotas, lifted_quotas, mistake,
+    shadowed_ids, shadowed_rules, united,
 };
 pub use decide::client_rules::{Alias, ClientNames, ClientRule};
 pub use decide::denials::Denials;
@@ -47,7 +47,7 @@ pub use options::{PolicyOptions, Provenance};
 pub use pattern::masked::{MARK, is_masked, masked_name};
 pub use pattern::spelling::delivered_topics;
 pub use pattern::{AddressPattern, Glob, PatternError, VhostPattern};
-pub use rules::action::{Action, Mode, OnOversize};
+pub use rules::action::{Action, ClientAction, Mode, OnExcess, OnOversize};
 pub use rules::kind::{KindSet, SelectorKind};
 pub use rules::limit::{ByteSize, Limit, Verdict, VerdictKind};
 pub use rules::limit_spec::{
@@ -80,7 +80,9 @@ pub struct Policy {
     /// Whether limits are enforced.
     mode: Mode,
     /// The rules that choose the action for certain clients.
-    actions: Option<RuleSet<ClientRule<OnOversize>>>,
+    actions: Option<RuleSet<ClientRule<ClientAction>>>,
+    /// The rules of `--on-excess`. Its default is a rule without selectors.
+    on_excess: Option<RuleSet<ClientRule<OnExcess>>>,
     /// The rules for the clients to which no limit is advertised.
     unadvertised: Option<RuleSet<ClientRule<()>>>,
     /// The rules for the clients whose messages are all logged.
@@ -123,6 +125,7 @@ impl Policy {
             on_oversize: spec.on_oversize,
             mode: spec.mode,
             actions: rule_set(&spec.actions, groups),
+            on_excess: rule_set(&spec.on_excess, groups),
             unadvertised: rule_set(&spec.unadvertised, groups),
             debugged: rule_set(&spec.debugged, groups),
             quotas: quotas.flatten(),
@@ -230,7 +233,11 @@ impl Policy {
     /// Finds the limits for a client with several names. For each message, the smallest applies.
     pub fn limits(self: &Arc<Self>, names: &ClientNames<'_>) -> Limits {
         let own = self.identify(&names.own, names.syntax);
-        names.others.iter().fold(own, Limits::or_known_as)
+        let mut limits = names.others.iter().fold(own, Limits::or_known_as);
+        if self.warning_rule(names, &limits).is_some() {
+            limits.set_warned();
+        }
+        limits
     }
 
     /// Every label that [`Limits::vhost_label`] can return, so that the metrics start at zero: the

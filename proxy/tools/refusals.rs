@@ -126,8 +126,8 @@ fn cells(record: &Record) -> [Option<String>; HEADINGS.len()] {
     };
     let claimed = context.claimed_name.as_ref();
     [
-        Some(format!("{bound}{}", message.size)),
-        Some(context.limit.to_string()),
+        message.size.map(|size| format!("{bound}{size}")),
+        context.limit.map(|limit| limit.to_string()),
         Some(record.messages.to_string()),
         Some(seconds(record.timestamp)),
         message.message_id.clone(),

@@ -27,6 +27,7 @@ mod defaults;
 mod deny;
 mod docs;
 mod drain;
+mod excess;
 mod explain;
 #[cfg(target_os = "linux")]
 mod failover;
@@ -72,4 +73,5 @@ mod traces;
 mod unread_log;
 #[cfg(target_os = "linux")]
 mod verify;
+mod warn;
 mod websocket;

@@ -54,14 +54,23 @@ fn a_rule_that_plan_passes_restrains_no_client_of_amqp() {
         let head = [message.publish(), message.header_with(&properties)].concat();
         let frames = [head, message.body_in(4_000)].concat();
         check(&greeting("amqp091"), &frames);
+        if fillers == 0 {
+            let trial = "--dry-run\n--limit user:alice=1Ki";
+            check_after(trial, &greeting("amqp091"), &frames);
+        }
     }
 }
 
 /// Tries each selector, and some pairs, against one login with one message.
 fn check(login: &[(From, Vec<u8>)], message: &[u8]) {
+    check_after("", login, message);
+}
+
+/// The message is first seen under these further `limits`.
+fn check_after(limits: &str, login: &[(From, Vec<u8>)], message: &[u8]) {
     let folder = tempfile::tempdir().unwrap();
     let (folder, file) = (folder.path(), folder.path().join("limits"));
-    fs::write(&file, GROUP).unwrap();
+    fs::write(&file, format!("{GROUP}\n{limits}")).unwrap();
     let flag = format!("--limits-file={}", file.display());
     let node = Conversation::start(&["--max-message-size=1Mi", &flag]);
     let send = |line: &str| {

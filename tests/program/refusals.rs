@@ -19,7 +19,7 @@ fn listed(node: &Conversation, flags: &[&str]) -> String {
     printed(Path::new("."), &[&["refusals", &listen], flags].concat())
 }
 
-fn records(node: &Conversation, filter: &str) -> Vec<Value> {
+pub(crate) fn records(node: &Conversation, filter: &str) -> Vec<Value> {
     let text = listed(node, &["--json", &format!("--filter={filter} ")]);
     Vec::from_iter(text.lines().map(|it| serde_json::from_str(it).unwrap()))
 }

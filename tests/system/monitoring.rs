@@ -73,7 +73,7 @@ fn each_cause_raises_its_alert_and_shows_on_the_dashboard() {
     );
     send_allowed(third, OVERSIZED);
     alerts.extend([
-        "SizegateLimitApproached firing a group:prod/team",
+        "SizegateLimitApproached firing a group:prod/team prod",
         "SizegateMessagesRefused firing b prod",
         "SizegateMessagesWouldBeRefused firing c group:prod/team",
     ]);

@@ -63,3 +63,66 @@ fn libraries_deliver_their_backlog_whether_they_stay_or_close() {
             .then_some(())
     });
 }
+
+#[test]
+fn libraries_end_their_refused_flood_and_deliver_a_later_message() {
+    let (mosquitto, rabbitmq) = (Mosquitto::start(""), RabbitMq::shared(Release::V4));
+    let mut running = Vec::new();
+    for (script, broker, libraries) in [
+        (
+            "flood.py",
+            mosquitto.address,
+            "paho_3 paho_5 paho_3_qos_2 paho_5_qos_2",
+        ),
+        ("flood.js", mosquitto.address, "mqttjs mqttjs_qos_2"),
+        (
+            "flood.py",
+            rabbitmq.address,
+            "pika aio_pika kombu kombu_confirms proton",
+        ),
+        (
+            "flood.js",
+            rabbitmq.address,
+            "amqplib connection_manager rhea",
+        ),
+    ] {
+        for library in libraries.split(' ') {
+            let queue = format!("flood-{library}");
+            let is_amqp = broker == rabbitmq.address;
+            if is_amqp {
+                rabbitmq.declare(&queue);
+            }
+            let flags = [
+                "--rate=2msg/s",
+                "--on-excess=refuse",
+                "--debug-for=peer:127.0.0.1",
+            ];
+            let sidecar = Sidecar::start(broker, &flags);
+            let port = sidecar.listen().port().to_string();
+            let client = Running::client(script, &[library, &port, &queue]);
+            running.push((client, sidecar, queue, is_amqp));
+        }
+    }
+
+    for (client, sidecar, queue, is_amqp) in running {
+        let errors = client.finish().errors;
+        sidecar.nth_line("connection closed", 1);
+        let metrics = sidecar.metrics();
+        let passed = metrics.value("sizegate_messages_total", &[]);
+        let refused = metrics.value("sizegate_throttled_total", &[("event", "refused")]);
+        // Each message has had one verdict, so none was resent or dropped with its channel.
+        assert!(
+            refused > 0.0 && passed + refused == 151.0,
+            "{queue}: {passed}, {refused}: {errors}"
+        );
+
+        let lines = sidecar.log_lines();
+        let last = lines.iter().rfind(|line| line.get("verdict").is_some());
+        assert_eq!(last.unwrap()["verdict"], "allowed", "{queue}");
+        if is_amqp {
+            wait_for(&queue, || {
+                (rabbitmq.queues()[&queue] as f64 == passed).then_some(())
+            });
+        }
+    }
+}

@@ -144,6 +144,10 @@ pub trait Gate: Send {
         None
     }
 
+    /// Makes the gate ask its observer about each message of the client, and refuse those beyond a rate. The rule is any of
+    /// the client's rates; none ends that.
+    fn set_refusing_rate(&mut self, _rule: Option<RuleLabel>) {}
+
     /// What the client's next bytes are. After an [`Outline::Frame`], it can be asked about later frames too.
     fn outline(&self, _input: &[u8]) -> Outline {
         Outline::REST

@@ -8,6 +8,8 @@
 pub struct Hints {
     /// Whether the message may be larger than reported, because its last frame has not arrived.
     pub is_lower_bound: bool,
+    /// Whether it is forwarded, and may have further addresses. See [`policy::JudgedMessage::has_copies`].
+    pub has_copies: bool,
     /// The cause of the refusal, where the operator can remove it.
     pub remedy: Option<Remedy>,
     /// Why the sender may not notice the refusal.

@@ -147,9 +147,11 @@ pub struct NotAccepted {
     pub address: Option<String>,
 }
 
-/// A message over its limit.
+/// A message over its size limit, or beyond a rate that refuses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
+    /// Which of the two it is.
+    pub reason: RefusalReason,
     /// The direction of the message.
     pub direction: Direction,
     /// Denied, or would-deny in a dry run.
@@ -160,12 +162,32 @@ pub struct Refusal {
     pub address: Option<String>,
     /// Its size in bytes.
     pub size: u64,
-    /// The limit in bytes.
+    /// The limit in bytes; 0 for a rate.
     pub limit: u64,
-    /// The rule that set the limit.
+    /// The rule that set the limit or the rate.
     pub rule: RuleLabel,
     /// The ids by which its application knows it.
     pub ids: RefusedIds,
+}
+
+/// Why a message is refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RefusalReason {
+    /// It is over its size limit.
+    Size,
+    /// It is beyond a rate, which will have room for it at this time.
+    Rate(Retry),
+}
+
+/// When a rate has room for a message that it refuses now.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Retry {
+    /// Within a few seconds. A sender that keeps resending the message is therefore in no loop.
+    Soon,
+    /// After that.
+    Late,
+    /// The message is larger than the burst.
+    Never,
 }
 
 /// The ids of an AMQP message over its limit, as text.

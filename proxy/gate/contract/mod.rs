@@ -25,7 +25,8 @@ pub use self::hints::{Escalation, Hints, MissedAnswer, Remedy};
 pub use self::info::{Credentials, DropFacts, GateInfo, SocketFacts};
 pub use self::login::{AcceptedVhost, BrokerView, GuestLogins, LoginOutcome, LoginRefusal};
 pub use self::meter::{
-    Histogram, Meter, NotAccepted, OwnChanges, OwnMetric, OwnMetricKind, Refusal, RefusedIds,
+    Histogram, Meter, NotAccepted, OwnChanges, OwnMetric, OwnMetricKind, Refusal, RefusalReason,
+    RefusedIds, Retry,
 };
 pub use self::pacing::{FrameKind, FrameRole, Outline, QuotaNames, Standing};
 pub use self::recorder::{ControlExcess, Observer, Recorder, TableGrowth};

@@ -3,7 +3,7 @@
 //! Delayed bytes wait in front of the gate. So the gate sees each message when the broker does, and its
 //! bookkeeping is the same with and without a rate.
 
-use policy::{AddressSyntax, Identity};
+use policy::{AddressSyntax, Identity, OnExcess};
 
 /// The names by which rates and connection limits select a client.
 #[derive(Debug)]
@@ -15,6 +15,8 @@ pub struct QuotaNames<'a> {
     pub by_token: Vec<(Identity<'a>, u64)>,
     /// The vhost to which RabbitMQ would still move the client, because it ignores the host name of AMQP 1.0.
     pub later_vhost: Option<&'a str>,
+    /// What happens to the client's messages beyond its rates.
+    pub on_excess: OnExcess,
     /// The addresses of the client's protocol.
     pub syntax: AddressSyntax,
     /// Whether the broker closes an earlier connection with the same client id.

@@ -6,9 +6,11 @@
 
 use std::ops::{Deref, DerefMut};
 
-use policy::{ByteSize, JudgedMessage, Limit};
+use policy::{ByteSize, JudgedMessage, Limit, Load, RuleLabel};
 
-use super::{Direction, Hints, Limits, Meter, NotAccepted, Refusal, Side, VerdictKind};
+use super::{
+    Direction, Hints, Limits, Meter, NotAccepted, Refusal, RefusalReason, Retry, Side, VerdictKind,
+};
 
 /// Where a gate records the messages of a step.
 pub struct Recorder<'a> {
@@ -24,6 +26,15 @@ pub trait Observer {
 
     /// Takes the report of a message over its limit, for the log.
     fn over_limit(&mut self, refusal: Refusal, hints: Hints);
+
+    /// The rate that has no room now for a message of so many bytes. The gate asks only after
+    /// [`Gate::set_refusing_rate`](super::Gate::set_refusing_rate).
+    fn exceeded_rate(&self, _bytes: u64) -> Option<(RuleLabel, Retry)> {
+        None
+    }
+
+    /// Charges those rates for what they have had room for.
+    fn charge_rates(&mut self, _load: Load) {}
 
     /// Learns of a message of any size that is dropped because sizegate has closed its channel or link.
     fn dropped_after_detach(&mut self, direction: Direction, address: Option<&str>);
@@ -128,11 +139,15 @@ impl<'a> Recorder<'a> {
         refusal: Refusal,
         hints: Hints,
     ) {
+        if refusal.reason != RefusalReason::Size {
+            return self.over_rate(limits, size, refusal, hints);
+        }
+
         let (direction, verdict) = (refusal.direction, refusal.verdict);
         self.meter.message(direction, verdict, size);
         if let Some(limits) = limits {
             self.show(&JudgedMessage {
-                has_copies: false,
+                has_copies: hints.has_copies,
                 direction,
                 size: refusal.size,
                 address: refusal.address.as_deref().unwrap_or_default().as_bytes(),
@@ -143,6 +158,34 @@ impl<'a> Recorder<'a> {
             });
         }
         self.observer.over_limit(refusal, hints);
+    }
+
+    /// A message beyond a rate is not oversized. So it counts as allowed if a dry run forwards it, and otherwise not at all.
+    fn over_rate(&mut self, limits: Option<&Limits>, size: u64, refusal: Refusal, hints: Hints) {
+        if let Some(limits) = limits.filter(|_| refusal.verdict == VerdictKind::WouldDeny) {
+            let direction = refusal.direction;
+            let address = refusal.address.as_deref().unwrap_or_default().as_bytes();
+            self.meter.message(direction, VerdictKind::Allowed, size);
+            if self.wants(direction, size) {
+                self.show_allowed(limits, direction, size, || {
+                    (
+                        (address, limits.limit(direction, address)),
+                        hints.has_copies,
+                    )
+                });
+            }
+        }
+        self.observer.over_limit(refusal, hints);
+    }
+
+    /// See [`Observer::exceeded_rate`].
+    pub(crate) fn exceeded_rate(&self, bytes: u64) -> Option<(RuleLabel, Retry)> {
+        self.observer.exceeded_rate(bytes)
+    }
+
+    /// See [`Observer::charge_rates`].
+    pub(crate) fn charge_rates(&mut self, messages: u64, bytes: u64) {
+        self.observer.charge_rates(Load { messages, bytes });
     }
 
     /// See [`Observer::dropped_after_detach`].

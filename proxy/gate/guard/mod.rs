@@ -49,7 +49,7 @@ use policy::{AddressSyntax, Mode, OnOversize, PolicyOptions};
 use crate::contract::{
     AcceptedVhost, BrokerLimit, Ceiling, Ending, GateEvent, GateInfo, Hints, Identity, Limits,
     LoginRefusal, LoginReport, Notice, PeerClose, PerSide, Phase, QuotaNames, Reason, Recorder,
-    Refusal, Remedy, Side, SocketFacts, Standing, VerdictKind,
+    Refusal, RefusalReason, Remedy, Side, SocketFacts, Standing, VerdictKind,
 };
 use crate::quirks::brokers::{LocalTrust, Product};
 use crate::quirks::libraries::{Library, LibraryQuirks};
@@ -71,6 +71,8 @@ pub(crate) struct Guard {
     limits: Option<Limits>,
     /// Whether messages from a side can be refused under these limits.
     refuses: PerSide<bool>,
+    /// See [`Gate::set_refusing_rate`](crate::Gate::set_refusing_rate).
+    pub(crate) refusing_rate: Option<RuleLabel>,
     /// The action that a rule chooses for the client.
     chosen_action: Option<OnOversize>,
     /// The library that the client has announced.
@@ -141,6 +143,7 @@ impl Guard {
             handshake: HandshakeProgress::default(),
             limits: None,
             refuses: PerSide::default(),
+            refusing_rate: None,
             chosen_action: None,
             library: None,
             sockets,
@@ -222,6 +225,7 @@ impl Guard {
             identities: [given].into_iter().chain(other).collect(),
             by_token: self.names.pooled(self.grammar.addresses),
             later_vhost: self.names.later_vhost(),
+            on_excess: (self.settings.policy).on_excess(&self.names.all(self.grammar.addresses)),
             syntax: self.grammar.addresses,
             takes_over: self.grammar.takes_over,
         }
@@ -279,8 +283,8 @@ impl Guard {
         }
         self.limits = Some(limits);
         self.refuses = PerSide {
-            client: self.enforces() && self.has_limit(Side::Client),
-            broker: self.enforces() && self.has_limit(Side::Broker),
+            client: self.enforces_sizes() && self.has_limit(Side::Client),
+            broker: self.enforces_sizes() && self.has_limit(Side::Broker),
         };
         self.chosen_action = policy.action_for(&self.names.all(self.grammar.addresses));
         self.handshake.claim();
@@ -330,7 +334,7 @@ impl Guard {
 
     /// The limits of the client, if they are advertised to it.
     pub(crate) fn advertised_limits(&self) -> Option<&Limits> {
-        let advertises = self.settings.advertise == Advertise::Largest && self.enforces();
+        let advertises = self.settings.advertise == Advertise::Largest && self.enforces_sizes();
         let names = self.names.all(self.grammar.addresses);
         let is_exempt = self.settings.policy.is_unadvertised(&names);
         self.limits().filter(|_| advertises && !is_exempt)
@@ -350,7 +354,33 @@ impl Guard {
     /// Whether a message from a side can be refused.
     #[inline]
     pub(crate) fn refuses(&self, from: Side) -> bool {
-        *self.refuses.of(from)
+        *self.refuses.of(from) || self.has_refusing_rate(from) && self.enforces()
+    }
+
+    /// Whether each message from a side has to be judged by a rate too.
+    #[inline]
+    pub(crate) fn has_refusing_rate(&self, from: Side) -> bool {
+        from == Side::Client && self.refusing_rate.is_some()
+    }
+
+    /// The excess of a client's message of `size` bytes, which counts as `len` bytes under a rate. `by_size` is its verdict
+    /// without the rates, and takes precedence unless only a rate refuses the message.
+    #[cold]
+    pub(crate) fn judge_by_rate(
+        &self,
+        by_size: Option<Excess>,
+        size: u64,
+        len: u64,
+        recorder: &Recorder<'_>,
+    ) -> Option<Excess> {
+        let may_decide = |excess: &Excess| self.enforces() && !excess.is_denied();
+        if by_size.as_ref().is_none_or(may_decide)
+            && let Some((rule, retry)) = recorder.exceeded_rate(len)
+        {
+            let mode = self.settings.policy.mode();
+            return Some(Excess::of_rate(mode, size, rule, retry));
+        }
+        by_size
     }
 
     /// Whether a message from a side can be refused, now or with later settings.
@@ -361,7 +391,7 @@ impl Guard {
     /// The verdict on a message over its limit.
     #[inline]
     pub(crate) fn verdict_on_excess(&self) -> VerdictKind {
-        if self.enforces() {
+        if self.enforces_sizes() {
             VerdictKind::Denied
         } else {
             VerdictKind::WouldDeny
@@ -382,7 +412,7 @@ impl Guard {
             hints.missed_answer = None;
             hints.is_job_at_risk = false;
         }
-        if let Some(claimed) = self.names.unproven() {
+        if let (Some(claimed), RefusalReason::Size) = (self.names.unproven(), refusal.reason) {
             let policy = &self.settings.policy;
             let limits = policy.identify(&claimed, self.grammar.addresses);
             let address = refusal.address.as_deref().unwrap_or_default().as_bytes();
@@ -512,6 +542,13 @@ impl Guard {
 
     fn may_stop_reading(&self) -> bool {
         self.only_observes() && self.reading != ReadingMode::Rewriting
+    }
+
+    /// A rule of `warn` lifts only the limits for sizes.
+    #[inline]
+    fn enforces_sizes(&self) -> bool {
+        let mode = self.limits().map(Limits::mode);
+        mode.map_or_else(|| self.enforces(), |mode| mode == Mode::Enforce)
     }
 
     #[inline]

@@ -63,6 +63,10 @@ impl<P: FrameHandler> Gate for P {
         }
     }
 
+    fn set_refusing_rate(&mut self, rule: Option<RuleLabel>) {
+        self.guard_mut().refusing_rate = rule;
+    }
+
     fn admits_at(&mut self, view: BrokerView) -> bool {
         self.guard_mut().sockets.broker_view = view;
         let checked = self.guard().check_guest();

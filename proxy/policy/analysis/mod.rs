@@ -14,7 +14,9 @@ mod merge;
 mod overlap;
 
 pub use change::{Comparison, Lowering, PartlyKnown, RuleReach};
-pub use inspect::explain::{Choice, Explanation, Question, WhyNot, explain_action, explain_quotas};
+pub use inspect::explain::{
+    Choice, Explanation, Question, WhyNot, explain_action, explain_excess, explain_quotas,
+};
 pub use inspect::mistakes::mistake;
 pub use inspect::shadows::{ShadowedRule, shadowed_ids, shadowed_rules};
 pub use merge::{Difference, Effect, Origin, RuleList, Surplus, UnitedRule, differences, united};

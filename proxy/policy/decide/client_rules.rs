@@ -1,5 +1,6 @@
-//! Rules that choose something for a whole client: its action on oversized messages (`--on-oversize-for`),
-//! whether its limit is advertised (`--no-advertise-to`), and whether the log follows it (`--debug-for`).
+//! Rules that choose something for a whole client: its action on oversized messages (`--on-oversize-for`) and on
+//! those beyond its rate (`--on-excess`), whether its limit is advertised (`--no-advertise-to`), and whether the log
+//! follows it (`--debug-for`).
 //!
 //! Rates and connections also concern whole clients, and are in `quota`. `denials` has the rules of `--deny`.
 
@@ -8,7 +9,8 @@ use crate::matcher::rule_set::{RuleId, RuleSet};
 use crate::pattern::masked::stand_in;
 use crate::rules::rule::AnyRule;
 use crate::{
-    AddressSyntax, Identity, KindSet, OnOversize, Policy, RuleLabel, Selector, SelectorKind,
+    AddressSyntax, ClientAction, Identity, KindSet, Limits, OnExcess, OnOversize, Policy,
+    RuleLabel, Selector, SelectorKind,
 };
 
 /// A value for the clients that match some selectors.
@@ -105,21 +107,67 @@ impl Policy {
             .map(|(name, patterns)| stand_in(name?, patterns.into_iter()))
     }
 
-    /// The action that a rule chooses for a client.
+    /// The way of refusing that a rule chooses for a client.
     pub fn action_for(&self, names: &ClientNames<'_>) -> Option<OnOversize> {
-        let id = self.action_rule(names)?;
-        Some(self.actions.as_ref()?.value(id).value)
+        let id = self.refusing_rule(names)?;
+        self.actions.as_ref()?.value(id).value.refusal()
     }
 
     /// The rule that chooses it. If the names of a client match several rules, the mildest action applies.
-    pub(crate) fn action_rule(&self, names: &ClientNames<'_>) -> Option<RuleId> {
+    pub(crate) fn refusing_rule(&self, names: &ClientNames<'_>) -> Option<RuleId> {
         let actions = self.actions.as_ref()?;
-        let severity = |id: &RuleId| match actions.value(*id).value {
-            OnOversize::Reject => 0,
-            OnOversize::Detach => 1,
-            OnOversize::Close => 2,
+        let severity = |id: RuleId| match actions.value(id).value.refusal()? {
+            OnOversize::Reject => Some((0, id)),
+            OnOversize::Detach => Some((1, id)),
+            OnOversize::Close => Some((2, id)),
         };
-        self.rules_for(actions, names).min_by_key(severity)
+        let rules = self.rules_for(actions, names).filter_map(severity);
+        let (_, id) = rules.min_by_key(|&(severity, _)| severity)?;
+        Some(id)
+    }
+
+    /// The rule of `warn` that lets the oversized messages of a client with these limits pass.
+    ///
+    /// It lifts limits, so it has to match the client's own names, which the broker verifies. Another name can only lower
+    /// a limit. So if a rule selects that name, `warn` has to match it too.
+    pub(crate) fn warning_rule(&self, names: &ClientNames<'_>, limits: &Limits) -> Option<RuleId> {
+        let actions = self.actions.as_ref()?;
+        let warns = |id: &RuleId| actions.value(*id).value == ClientAction::Warn;
+        let own = self.reading(&names.own, names.syntax);
+        let rule = actions.first_for(own).filter(warns)?;
+
+        let mut others = names.others.iter().zip(limits.aliases_with_rules());
+        let agree = others.all(|(who, has_size_rule)| {
+            let action = actions.first_for(Reading::complete(*who));
+            action.as_ref().map_or(!has_size_rule, warns)
+        });
+        agree.then_some(rule)
+    }
+
+    /// The label of that rule.
+    pub fn warning_for(&self, names: &ClientNames<'_>, limits: &Limits) -> Option<&RuleLabel> {
+        let id = self.warning_rule(names, limits)?;
+        Some(&self.actions.as_ref()?.value(id).rule)
+    }
+
+    /// All rules of `warn`.
+    pub fn warning_rules(&self) -> impl Iterator<Item = &RuleLabel> {
+        let rules = self.actions.iter().flat_map(|set| set.values().iter());
+        let warning = rules.filter(|it| it.value == ClientAction::Warn);
+        warning.map(|it| &it.rule)
+    }
+
+    /// What happens to the messages of a client beyond its rates.
+    pub fn on_excess(&self, names: &ClientNames<'_>) -> OnExcess {
+        let rule = self.on_excess.as_ref().zip(self.excess_rule(names));
+        rule.map_or_default(|(rules, id)| rules.value(id).value)
+    }
+
+    /// The rule that chooses that. The default applies only if no rule matches any of the client's names.
+    pub(crate) fn excess_rule(&self, names: &ClientNames<'_>) -> Option<RuleId> {
+        let rules = self.on_excess.as_ref()?;
+        let found = self.rules_for(rules, names);
+        found.min_by_key(|&id| rules.value(id).is_default())
     }
 
     /// Whether a rule keeps a client from being told its limit.

@@ -8,7 +8,7 @@ use super::size_rules::{ApplicableRules, SizeRules};
 use crate::matcher::clients::{Labels, Reading};
 use crate::matcher::rule_set::RuleId;
 use crate::rules::subject::Both;
-use crate::{AddressSyntax, Direction, Identity, Limit, Mode, Policy, Verdict};
+use crate::{AddressSyntax, Direction, Identity, Limit, Mode, Policy, Selector, Verdict};
 
 /// The limits that apply to one connection.
 ///
@@ -26,6 +26,8 @@ pub struct Limits {
     others: Box<[(Alias, Both<ApplicableRules>)]>,
     /// The labels under which the client is counted.
     labels: Labels,
+    /// That of the policy, unless a rule of `warn` applies.
+    mode: Mode,
     has_unverified_user: bool,
     /// Whether the rules have seen a client id. They see none that the broker has assigned.
     has_client_id: bool,
@@ -44,6 +46,7 @@ impl Limits {
             applicable: Both::new(|it| policy.sizes.get(it).applicable_to(&client, syntax)),
             others: Box::default(),
             labels: client.labels(),
+            mode: policy.mode(),
             has_unverified_user: false,
             has_client_id: who.client.is_some(),
             is_debugged: false,
@@ -72,6 +75,32 @@ impl Limits {
     /// The other names by which these limits were found.
     pub fn aliases(&self) -> impl Iterator<Item = &Alias> {
         self.others.iter().map(|(alias, _)| alias)
+    }
+
+    /// For each of those names, whether a size rule selects it.
+    pub(super) fn aliases_with_rules(&self) -> impl Iterator<Item = bool> {
+        let is_name = |selector: &Selector| {
+            matches!(
+                selector,
+                Selector::Vhost(_) | Selector::User(_) | Selector::Group(_)
+            )
+        };
+        self.others.iter().map(move |(_, applicable)| {
+            let all = |it| self.sizes(it).all(applicable.get(it), self.syntax);
+            let mut limits = Direction::ALL.into_iter().flat_map(all);
+            limits.any(|limit| limit.rule.selectors().iter().any(is_name))
+        })
+    }
+
+    /// Lets the messages over these limits pass.
+    pub(crate) fn set_warned(&mut self) {
+        self.mode = Mode::DryRun;
+    }
+
+    /// Whether these limits are enforced.
+    #[inline]
+    pub fn mode(&self) -> Mode {
+        self.mode
     }
 
     /// Notes that a rule for the user name of the client can only lower its limits.
@@ -254,7 +283,7 @@ impl Limits {
     /// Judges a message of `size` bytes by a limit from [`Limits::limit`].
     #[inline]
     pub fn weigh<'a>(&self, limit: &'a Limit, size: u64) -> Verdict<'a> {
-        match self.policy.mode() {
+        match self.mode {
             _ if limit.allows(size) => Verdict::Allowed,
             Mode::Enforce => Verdict::Denied(limit),
             Mode::DryRun => Verdict::WouldDeny(limit),

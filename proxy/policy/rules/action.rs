@@ -53,3 +53,58 @@ pub enum Mode {
     /// Messages over their limit are forwarded, counted and logged (`--dry-run`).
     DryRun,
 }
+
+/// What a rule of `--on-oversize-for` chooses for its clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClientAction {
+    /// Their messages over a size limit are refused in this way.
+    Refuse(OnOversize),
+    /// These messages pass, as in a dry run. Rates and connection limits still apply.
+    Warn,
+}
+
+impl ClientAction {
+    /// The way of refusing, unless the messages pass.
+    pub fn refusal(self) -> Option<OnOversize> {
+        match self {
+            Self::Refuse(action) => Some(action),
+            Self::Warn => None,
+        }
+    }
+
+    /// The word in the flag.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Refuse(OnOversize::Reject) => "reject",
+            Self::Refuse(OnOversize::Detach) => "detach",
+            Self::Refuse(OnOversize::Close) => "close",
+            Self::Warn => "warn",
+        }
+    }
+}
+
+impl From<OnOversize> for ClientAction {
+    fn from(action: OnOversize) -> Self {
+        Self::Refuse(action)
+    }
+}
+
+/// What happens to a message beyond its sender's rate (`--on-excess`).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum OnExcess {
+    /// It waits until the rate has room for it.
+    #[default]
+    Delay,
+    /// It is refused at once, like a message over its size limit.
+    Refuse,
+}
+
+impl OnExcess {
+    /// The word in the flag.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Delay => "delay",
+            Self::Refuse => "refuse",
+        }
+    }
+}

@@ -3,7 +3,9 @@
 use std::collections::HashSet;
 
 use super::rule::{AnyRule, Group, GroupName, Rule};
-use crate::{ClientRule, Direction, Limit, Mode, OnOversize, PolicyOptions, Quota};
+use crate::{
+    ClientAction, ClientRule, Direction, Limit, Mode, OnExcess, OnOversize, PolicyOptions, Quota,
+};
 
 /// The configuration of a policy.
 #[derive(Clone, Debug)]
@@ -25,7 +27,9 @@ pub struct PolicySpec {
     /// The rules of `--rate` and `--connections`.
     pub quotas: Vec<Quota>,
     /// The rules of `--on-oversize-for`.
-    pub actions: Vec<ClientRule<OnOversize>>,
+    pub actions: Vec<ClientRule<ClientAction>>,
+    /// The rules of `--on-excess`. One without selectors is the default.
+    pub on_excess: Vec<ClientRule<OnExcess>>,
     /// The rules of `--no-advertise-to`.
     pub unadvertised: Vec<ClientRule<()>>,
     /// The rules of `--debug-for`.
@@ -49,6 +53,7 @@ impl PolicySpec {
             mode: Mode::default(),
             quotas: Vec::new(),
             actions: Vec::new(),
+            on_excess: Vec::new(),
             unadvertised: Vec::new(),
             debugged: Vec::new(),
             denied: Vec::new(),

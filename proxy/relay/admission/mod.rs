@@ -31,7 +31,7 @@ use std::task::Context;
 use gate::{
     Ceiling, Ending, FrameRole, Gate, Outline, PerSide, Reason, RelayEvent, Side, Standing, Step,
 };
-use policy::{Mode, Policy};
+use policy::{Mode, OnExcess, Policy};
 use tokio::time::Instant;
 
 use self::hold::Hold;
@@ -40,7 +40,7 @@ use self::request::{Grant, Request};
 use super::closing::{ClosingEvent, DRAINED, StreamState};
 use super::forwarder::GateInput;
 use super::pump::parts::ConnectionParts;
-use super::quota::Pacer;
+use super::quota::{Pacer, RefusingRates};
 use super::start::handshake::Handshake;
 use crate::services::quotas::{Leniency, Place};
 use crate::services::telemetry::{QuotaEvent, Restraint};
@@ -121,6 +121,8 @@ impl Admission {
         let policy = &parts.shared.settings().policy;
         let has_rules = policy.quotas().is_some() || policy.denials().is_some();
         if admission.is_none() && !has_rules {
+            // A client whose rates refuse needs no admission to keep them.
+            parts.record.set_refusing_rates(None, &mut *parts.gate);
             return;
         }
 
@@ -449,8 +451,14 @@ impl Admission {
         // The client gives up its earlier count only now, so that no other client can take its connection in between.
         self.places = grant.places;
 
+        let (delaying, refusing) = match grant.on_excess {
+            OnExcess::Delay => (grant.rates, Vec::new()),
+            OnExcess::Refuse => (Vec::new(), grant.rates),
+        };
+        let refusing = RefusingRates::new(refusing, parts.shared.services.quotas.start);
+        parts.record.set_refusing_rates(refusing, &mut *parts.gate);
         let pacer = parts.directions.pacer();
-        Pacer::set_rates(pacer, grant.rates, policy.mode(), &parts.shared);
+        Pacer::set_rates(pacer, delaying, policy.mode(), &parts.shared);
     }
 
     /// Ends the connection of a held client.

@@ -4,12 +4,12 @@ use std::hash::BuildHasher;
 use std::sync::Arc;
 
 use gate::{Gate, QuotaNames, Standing};
-use policy::{AnyRule, Identity, Policy, Quota, QuotaKind, RuleLabel};
+use policy::{AnyRule, Identity, OnExcess, Policy, Quota, QuotaKind, RuleLabel};
 
 use super::hold::{HoldCause, Obstacle};
 use crate::relay::quota::Rate;
 use crate::relay::record::ConnectionRecord;
-use crate::services::quotas::{Debtor, Leniency, Place, PlaceRequest, QuotaUsage};
+use crate::services::quotas::{Leniency, Place, PlaceRequest, QuotaUsage};
 use crate::services::telemetry::{QuotaEvent, Restraint};
 
 /// A client's request for admission, with the names that its gate knows now.
@@ -29,6 +29,7 @@ pub(super) struct Grant {
     pub(super) places: Vec<Place>,
     /// Empty until the broker has accepted the client.
     pub(super) rates: Vec<Rate>,
+    pub(super) on_excess: OnExcess,
     /// Whether a rate applies to the client, or will once the broker has accepted it.
     pub(super) has_rates: bool,
     /// Whether the broker's answer may move the client to a vhost in which it is denied, or needs another place.
@@ -52,9 +53,11 @@ impl Request<'_> {
         if let Some(who) = names.identities.first() {
             self.record_origin(&shares, who);
         }
+        grant.on_excess = names.on_excess;
         // Only the login waits for what earlier connections have sent. Once the broker has accepted it, the client may
         // have sent a backlog and left, and waiting for that backlog would lose its remaining messages.
-        if self.is_login && self.leniency != Leniency::Always {
+        if self.is_login && self.leniency != Leniency::Always && names.on_excess == OnExcess::Delay
+        {
             self.check_debts()?;
         }
 
@@ -95,8 +98,7 @@ impl Request<'_> {
         Ok(grant)
     }
 
-    /// Fails while earlier connections are over a minute ahead of their rate. These are the client's own, or those of
-    /// several client ids at its IP address, which may be one client that changes its id.
+    /// Fails while the client's earlier connections are over a minute ahead of their rate.
     fn check_debts(&self) -> Result<(), Obstacle> {
         // RabbitMQ will move an AMQP 1.0 client to its default vhost, where its earlier connections were charged. The
         // login has to wait before that answer, because each new connection would otherwise get past the rate.
@@ -106,16 +108,8 @@ impl Request<'_> {
         }
 
         for (quota, owner) in self.usage.shares(self.policy, &names) {
-            let keys = self.usage.debt_keys(quota, owner, &names);
-            let debt = self.usage.debts.holding(keys, self.usage.now());
-
-            // If the logins of a whole IP address wait, that also keeps out other clients there that stay within the
-            // rate. So it needs a rule for the names that this client has given, and not for the vhost that RabbitMQ
-            // may choose.
-            let given = || self.usage.shares(self.policy, &self.names());
-            if let Some(debt) = debt
-                && (debt.debtor == Debtor::Client || given().contains(&(quota, owner)))
-            {
+            let debtor = self.usage.debtor(quota, owner, &names);
+            if let Some(debt) = self.usage.debts.holding(debtor, self.usage.now()) {
                 let (cause, rule) = (HoldCause::Debt(debt), quota.rule.clone());
                 return Err(Obstacle { cause, rule });
             }
@@ -170,7 +164,7 @@ impl Request<'_> {
         // Owners share the second bucket when the table is full.
         let keys = [key(Some(owner)), key(None)];
         let bucket = usage.buckets.get(quota, keys, usage.now());
-        Rate::new(quota, bucket, usage.debt_keys(quota, owner, names), usage)
+        Rate::new(quota, bucket, usage.debtor(quota, owner, names), usage)
     }
 
     fn names(&self) -> QuotaNames<'_> {

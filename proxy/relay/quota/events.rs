@@ -22,6 +22,9 @@ pub(super) struct Events {
     waiting: Vec<QuotaEvent>,
     delays: LogPause,
     overflows: LogPause,
+    floods: LogPause,
+    /// Whether the backlog was that of a flood at the last look.
+    is_flood: bool,
     /// The bytes that wait for a rate, which `sizegate top` reads; none before the first delay.
     backlog: Option<Arc<AtomicUsize>>,
 }
@@ -37,6 +40,8 @@ impl Events {
             waiting: Vec::new(),
             delays: LogPause::default(),
             overflows: LogPause::default(),
+            floods: LogPause::default(),
+            is_flood: false,
             backlog: None,
         }
     }
@@ -50,10 +55,20 @@ impl Events {
         let mut event = QuotaEvent::new(Restraint::Delayed, rule, self.mode);
         event.is_logged = self.delays.restart_if_over();
         event.debt = debt;
+        event.is_flood = self.is_flood;
         if self.mode == Mode::Enforce {
             event.backlog = Some(Arc::downgrade(self.backlog.get_or_insert_default()));
         }
         self.waiting.push(event);
+    }
+
+    /// Records whether the backlog is that of a flood. Its first line with that hint does not wait for the minute.
+    pub(super) fn set_flood(&mut self, is_flood: bool, rule: &RuleLabel) {
+        let was_flood = std::mem::replace(&mut self.is_flood, is_flood);
+        if is_flood && !was_flood && self.floods.restart_if_over() {
+            self.delays = LogPause::default();
+            self.report_delay(rule.clone(), None);
+        }
     }
 
     /// Reports that the read-ahead is full.
@@ -70,10 +85,11 @@ impl Events {
     }
 
     #[inline]
-    pub(super) fn set_backlog(&self, bytes: usize) {
+    pub(super) fn set_backlog(&mut self, bytes: usize) {
         if let Some(backlog) = &self.backlog {
             backlog.store(bytes, Relaxed);
         }
+        self.is_flood &= bytes > 0;
     }
 
     /// The events since the last call.

@@ -1,4 +1,4 @@
-//! The delays of a client's messages under `--rate`. `admission` finds the rates, once the broker has accepted the client.
+//! The delays and refusals of a client's messages under `--rate`. `admission` finds the rates, once the broker has accepted the client.
 //!
 //! | file | decides |
 //! | --- | --- |
@@ -7,6 +7,7 @@
 //! | `rate` | how one rate divides a charge between the shared allowance and the client's own debt |
 //! | `read_ahead` | how much is read behind a waiting message, and which frames overtake it |
 //! | `events` | which delays are logged |
+//! | `refusing` | which messages are refused under `--on-excess refuse`; such a client has no pacer |
 //!
 //! ```text
 //! With --rate user:alice=10msg/s, alice sends 12 messages at once:
@@ -18,6 +19,8 @@ mod pacer;
 mod rate;
 mod rates;
 pub(super) mod read_ahead;
+mod refusing;
 
 pub(super) use self::pacer::Pacer;
 pub(super) use self::rate::Rate;
+pub(super) use self::refusing::RefusingRates;

@@ -3,6 +3,7 @@
 //! Close to its rate, the gate is shown one frame at a time, so that the direction can stop before any message.
 
 use std::task::Context;
+use std::time::Duration;
 
 use gate::{Ending, FrameKind, FrameRole, Gate, Meter, Outline, Reason, RelayEvent, Side, Step};
 use policy::{Direction, Mode, RuleLabel, VerdictKind};
@@ -221,6 +222,10 @@ impl Pacer {
         gate: &mut dyn Gate,
     ) -> bool {
         self.events.set_backlog(findings.bytes);
+        let is_flood = self.rates.time_for(findings.backlog()) > FLOOD;
+        if let Some(rule) = &self.lag {
+            self.events.set_flood(is_flood, rule);
+        }
         if let (true, Some(rule)) = (findings.is_full, &self.lag) {
             gate.handle_event(RelayEvent::ReadAheadFull);
             if !std::mem::replace(&mut self.has_overflowed, true) {
@@ -229,7 +234,7 @@ impl Pacer {
         }
 
         // A cancel that could not pass at first is tried again only behind a few messages. Many would put its worker so
-        // far ahead of the rate that other clients at its address could not log in.
+        // far ahead of the rate that other clients with its names could not log in.
         let tries_cancel = findings.has_cancelled
             || findings.has_waiting_cancel && self.rates.is_small(findings.batch);
         findings.has_left && self.rates.allow_overdraft(Overdraft::All)
@@ -336,3 +341,6 @@ fn control_len(gate: &dyn Gate, input: &[u8], len: u64) -> u64 {
     }
     control
 }
+
+/// A backlog that takes longer is more than a batch, so the log names the mode for floods.
+const FLOOD: Duration = Duration::from_mins(2);

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use policy::{Quota, QuotaKind, RuleLabel};
 
-use crate::services::quotas::{Bucket, Debt, DebtKeys, Nanos, QuotaUsage};
+use crate::services::quotas::{Bucket, Debt, Debtor, Nanos, QuotaUsage};
 
 /// A rate that applies to a client.
 #[derive(Debug)]
@@ -17,26 +17,13 @@ pub(in crate::relay) struct Rate {
     pub(super) rule: RuleLabel,
     pub(super) bucket: Arc<Bucket>,
     usage: Arc<QuotaUsage>,
-    keys: DebtKeys,
+    debtor: Debtor,
     debt: Debt,
     /// What the latest message has been charged.
     last: Charge,
-    /// None unless several client ids at its IP address had recently left waiting messages behind when it logged in.
-    in_loop: Option<LoopVisit>,
     /// Whether a cancel has let its waiting messages pass early. It also counts if the client was ahead of its rate at
     /// its login. A pool that connects for each job would otherwise get one such cancel for each job, and have no rate.
     has_used_free_cancel: bool,
-}
-
-/// A connection of a client that may be changing its id for each batch, to escape its rate.
-#[derive(Clone, Copy, Debug)]
-struct LoopVisit {
-    since: Nanos,
-    /// The bytes or messages that it has taken from the allowance.
-    taken: u64,
-    /// Whether it has left waiting messages behind. If not, it only shares that client's IP address, and must not
-    /// prolong the wait of the logins there.
-    has_left_backlog: bool,
 }
 
 /// What one message has cost.
@@ -53,7 +40,7 @@ impl Rate {
     pub(in crate::relay) fn new(
         quota: &Quota,
         bucket: Arc<Bucket>,
-        keys: DebtKeys,
+        debtor: Debtor,
         usage: &Arc<QuotaUsage>,
     ) -> Self {
         Self {
@@ -61,32 +48,23 @@ impl Rate {
             rule: quota.rule.clone(),
             bucket,
             usage: Arc::clone(usage),
-            keys,
+            debtor,
             debt: Debt::default(),
             last: Charge::default(),
-            in_loop: None,
             has_used_free_cancel: false,
         }
     }
 
     /// Takes over what the client's earlier connections owe.
     pub(in crate::relay) fn log_in(&mut self) {
-        let debts = &self.usage.debts;
-        self.debt = debts.of(self.keys);
-        let since = self.usage.now();
-        self.in_loop = debts.is_loop(self.keys, since).then_some(LoopVisit {
-            since,
-            taken: 0,
-            has_left_backlog: false,
-        });
-        self.has_used_free_cancel = self.debt.open(since).is_some() || self.in_loop.is_some();
+        self.debt = self.usage.debts.of(self.debtor);
+        self.has_used_free_cancel = self.debt.open(self.usage.now()).is_some();
     }
 
     /// After a reload, keeps the debt if the rule is unchanged.
-    pub(super) fn continue_from(&mut self, earlier: &mut Self) {
-        if self.keys.client == earlier.keys.client {
+    pub(super) fn continue_from(&mut self, earlier: &Self) {
+        if self.debtor == earlier.debtor {
             self.debt = earlier.debt;
-            self.in_loop = earlier.in_loop.take();
             self.has_used_free_cancel = earlier.has_used_free_cancel;
         }
     }
@@ -120,9 +98,6 @@ impl Rate {
     pub(super) fn charge(&mut self, now: Nanos, amount: u64) {
         self.bucket.charge(now, amount);
         self.last.taken = self.last.taken.saturating_add(amount);
-        if let Some(visit) = &mut self.in_loop {
-            visit.taken = visit.taken.saturating_add(amount);
-        }
     }
 
     /// Charges in a dry run, which has no debts.
@@ -132,10 +107,7 @@ impl Rate {
 
     /// Charges the backlog of a connection that ends, or is replaced.
     pub(super) fn charge_backlog(&mut self, now: Nanos, amount: u64) {
-        let owed = self.overdraw(now, amount);
-        if let Some(visit) = &mut self.in_loop {
-            visit.has_left_backlog |= owed > 0;
-        }
+        self.overdraw(now, amount);
     }
 
     /// Whether a cancel may release the backlog.
@@ -165,7 +137,9 @@ impl Rate {
         let time = self.bucket.time(amount - taken);
         let add = |debt: &mut Debt| debt.add(time, &self.bucket, now);
         self.last.owed += add(&mut self.debt);
-        self.usage.debts.change(self.keys, now, add);
+        self.usage
+            .debts
+            .change(self.debtor, now, |debt| _ = add(debt));
         time
     }
 
@@ -178,27 +152,9 @@ impl Rate {
         let time = self.bucket.time(taken);
         let waive = |debt: &mut Debt| {
             debt.shorten_delay(owed.saturating_add(time));
-            debt.add_without_delay(time, now)
+            debt.add_without_delay(time, now);
         };
         waive(&mut self.debt);
-        self.usage.debts.change(self.keys, now, waive);
+        self.usage.debts.change(self.debtor, now, waive);
     }
 }
-
-impl Drop for Rate {
-    /// A client that changes its id for each batch finds a full allowance after each wait of its login, and would get
-    /// twice its rate. So its IP address is charged for what it has taken from that allowance too. A connection that
-    /// has lasted is an ordinary client, and adds only what it has taken beyond the rate.
-    fn drop(&mut self) {
-        let burst = self.in_loop.filter(|visit| visit.has_left_backlog);
-        if let Some(LoopVisit { since, taken, .. }) = burst {
-            let now = self.usage.now();
-            let earned = Some(now - since).filter(|lasted| *lasted > LONGEST_BURST);
-            let time = self.bucket.time(taken).saturating_sub(earned.unwrap_or(0));
-            self.usage.debts.add_to_loop(self.keys, time, now);
-        }
-    }
-}
-
-/// Ten seconds. A connection that lasts longer counts as a connected client.
-const LONGEST_BURST: Nanos = 10_000_000_000;

@@ -53,6 +53,17 @@ pub(super) struct Amount {
     pub(super) bytes: u64,
 }
 
+impl Amount {
+    /// The number that a rate of this kind counts.
+    #[inline]
+    pub(super) fn of(self, kind: QuotaKind) -> u64 {
+        match kind {
+            QuotaKind::Bytes => self.bytes,
+            QuotaKind::Messages | QuotaKind::Connections => self.messages,
+        }
+    }
+}
+
 /// The connection's position among those that wait for one bucket.
 ///
 /// ```text
@@ -92,7 +103,7 @@ impl Rates {
     /// messages that may pass at once.
     pub(super) fn replace(&mut self, mut rates: Vec<Rate>, mode: Mode) {
         for rate in &mut rates {
-            for earlier in &mut self.rates {
+            for earlier in &self.rates {
                 rate.continue_from(earlier);
             }
         }
@@ -143,12 +154,18 @@ impl Rates {
     }
 
     /// Whether these messages take so little time at each rate that a cancel behind them can hold no login.
-    pub(super) fn is_small(&self, Amount { messages, bytes }: Amount) -> bool {
-        self.rates.iter().all(|rate| {
-            let is_bytes = rate.kind == QuotaKind::Bytes;
-            let units = if is_bytes { bytes } else { messages };
-            rate.bucket.is_small_backlog(units)
-        })
+    pub(super) fn is_small(&self, amount: Amount) -> bool {
+        let mut rates = self.rates.iter();
+        rates.all(|rate| rate.bucket.is_small_backlog(amount.of(rate.kind)))
+    }
+
+    /// The time that the slowest rate needs for these messages.
+    pub(super) fn time_for(&self, amount: Amount) -> Duration {
+        let times = self
+            .rates
+            .iter()
+            .map(|it| it.bucket.time(amount.of(it.kind)));
+        Duration::from_nanos(times.max().unwrap_or(0))
     }
 
     /// Makes the client wait again once the buffered messages that were allowed to pass at once are gone.
@@ -280,8 +297,7 @@ impl Rates {
         self.charged.messages = self.charged.messages.saturating_add(messages);
         self.charged.bytes = self.charged.bytes.saturating_add(bytes);
         for rate in &mut self.rates {
-            let is_bytes = rate.kind == QuotaKind::Bytes;
-            let units = if is_bytes { bytes } else { messages };
+            let units = Amount { messages, bytes }.of(rate.kind);
             if units > 0 {
                 charge(rate, now, units);
             }
@@ -334,7 +350,7 @@ mod tests {
     use policy::Quota;
 
     use super::*;
-    use crate::services::quotas::{DebtKeys, QuotaUsage};
+    use crate::services::quotas::{Debtor, QuotaUsage};
 
     #[tokio::test(start_paused = true)]
     async fn only_a_message_that_has_passed_alone_is_waived() {
@@ -347,11 +363,7 @@ mod tests {
         for (messages, credit) in [(1, 1_000), (2, 400)] {
             let usage = std::sync::Arc::new(QuotaUsage::default());
             let bucket = usage.buckets.get(&quota, [0; 2], 0);
-            let keys = DebtKeys {
-                client: 0,
-                address: 0,
-            };
-            let rate = Rate::new(&quota, bucket, keys, &usage);
+            let rate = Rate::new(&quota, bucket, Debtor(0), &usage);
             let mut rates = Rates::new(vec![rate], Mode::Enforce, usage.start);
             rates.charge(messages, 600);
             rates.waive_last_message();

@@ -47,6 +47,16 @@ pub(in crate::relay) struct AheadFindings {
     pub(super) batch: Amount,
 }
 
+impl AheadFindings {
+    /// What still waits, if it is like the rest of its batch.
+    pub(super) fn backlog(&self) -> Amount {
+        let bytes = self.batch.bytes.min(self.bytes as u64);
+        let part = bytes as f64 / self.batch.bytes.max(1) as f64;
+        let messages = (part * self.batch.messages as f64) as u64;
+        Amount { messages, bytes }
+    }
+}
+
 impl ReadAhead {
     /// The most that one connection can read ahead.
     pub(in crate::relay) fn max_len(budget: &Budget) -> usize {

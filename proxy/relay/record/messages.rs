@@ -3,14 +3,15 @@
 //! A line needs the client's names, and the gate can be asked for them only after its step. So the lines wait for the
 //! end of the turn.
 
-use gate::{ControlExcess, Gate, Hints, NotAccepted, Refusal, Side};
-use policy::{Direction, Limits};
+use gate::{ControlExcess, Gate, Hints, NotAccepted, Refusal, RefusalReason, Retry, Side};
+use policy::{Direction, Mode, VerdictKind};
 use tokio::time::Instant;
 
 use crate::services::Services;
 use crate::services::names::{ConnectionFields, bounded};
 use crate::services::telemetry::{
-    self, ClosedBy, DroppedMessages, Incident, MessageLine, RefusalEvent, RefusalRemarks,
+    self, ClosedBy, DroppedMessages, Incident, MessageLine, NearLimit, QuotaEvent, RefusalEvent,
+    RefusalRemarks, Restraint,
 };
 use crate::services::traffic::ProblemKind;
 
@@ -18,6 +19,10 @@ use crate::services::traffic::ProblemKind;
 #[derive(Debug)]
 pub(super) enum Unlogged {
     OverLimit(Refusal, Hints),
+    /// So many equal messages beyond a rate.
+    OverRate(Refusal, Hints, u64),
+    /// It gets no line, and only counts for the vhost of its client.
+    NearLimit(NearLimit),
     Dropped(DroppedMessages),
     /// Only a traced client has these.
     Permitted(MessageLine),
@@ -36,8 +41,19 @@ impl Unlogged {
         match self {
             Self::OverLimit(refusal, hints) => {
                 services.metrics.rules.count(&refusal);
-                log_refusal(refusal, hints, gate, services, fields)
+                log_refusal(refusal, hints, 1, gate, services, fields)
             }
+            Self::OverRate(refusal, hints, messages) => {
+                let mode = match refusal.verdict {
+                    VerdictKind::WouldDeny => Mode::DryRun,
+                    VerdictKind::Allowed | VerdictKind::Denied => Mode::Enforce,
+                };
+                let event =
+                    QuotaEvent::new(Restraint::Refused(messages), refusal.rule.clone(), mode);
+                event.report(&services.metrics, &services.traffic, fields);
+                log_refusal(refusal, hints, messages, gate, services, fields)
+            }
+            Self::NearLimit(_) => {}
             Self::Dropped(lost) => {
                 problems.add_dropped(fields, lost.address.as_deref(), lost.messages);
                 add(RefusalEvent::Dropped(lost));
@@ -85,10 +101,30 @@ pub(super) fn add_dropped(
     }
 }
 
-/// Logs a message over its limit.
+/// Adds a message beyond a rate. A flood would fill the thread with its reports, so those that differ only in their size
+/// are counted together.
+pub(super) fn add_over_rate(lines: &mut Vec<Unlogged>, refusal: Refusal, hints: Hints) {
+    let refusal = Refusal { size: 0, ..refusal };
+    let hints = Hints {
+        is_lower_bound: false,
+        ..hints
+    };
+    for line in lines.iter_mut().rev().take(MAX_ALTERNATING) {
+        if let Unlogged::OverRate(earlier, earlier_hints, messages) = line
+            && (&*earlier, *earlier_hints) == (&refusal, hints)
+        {
+            *messages += 1;
+            return;
+        }
+    }
+    lines.push(Unlogged::OverRate(refusal, hints, 1));
+}
+
+/// Logs so many equal messages over their limit or their rate.
 fn log_refusal(
     refusal: Refusal,
     hints: Hints,
+    messages: u64,
     gate: &dyn Gate,
     services: &Services,
     fields: &ConnectionFields<'_>,
@@ -104,19 +140,23 @@ fn log_refusal(
     let remedy = hints.remedy.map(|remedy| remedy.hint(&verified()));
     let selector = || telemetry::selector_for(fields);
     let escalation = hints.escalation.map(|cause| cause.hint(&selector()));
-    let hint = remedy
+    let burst =
+        (refusal.reason == RefusalReason::Rate(Retry::Never)).then(|| OVER_BURST.to_owned());
+    let hint = burst
         .into_iter()
+        .chain(remedy)
         .chain(escalation)
         .chain(warning)
         .reduce(|one, other| format!("{one}; {other}"));
     let remarks = RefusalRemarks {
+        repeats: messages - 1,
         is_lower_bound: hints.is_lower_bound,
         library: gate.info().library.map(|name| bounded(name).into_owned()),
         hint,
     };
 
     let traced = limits
-        .is_some_and(Limits::is_debugged)
+        .is_some_and(|limits| limits.is_debugged() && refusal.reason == RefusalReason::Size)
         .then(|| refusal.clone());
     let event = RefusalEvent::Refused(refusal, remarks);
     let is_logged = services.refusals.add(Instant::now(), fields, event);
@@ -125,3 +165,7 @@ fn log_refusal(
         line.log(fields);
     }
 }
+
+const OVER_BURST: &str = "this message is larger than the burst, so it can never pass; write the rate with a longer period";
+/// The addresses between which a flood may alternate, and still be counted together.
+const MAX_ALTERNATING: usize = 16;

@@ -15,26 +15,28 @@ use std::sync::Arc;
 
 use gate::{
     BrokerView, Ceiling, ControlExcess, Ending, Gate, GateEvent, Hints, LimitSign, LoginOutcome,
-    Meter, NotAccepted, Notice, Observer, OwnChanges, PerSide, Phase, Reason, Refusal, Side,
-    TableGrowth,
+    Meter, NotAccepted, Notice, Observer, OwnChanges, PerSide, Phase, Reason, Refusal,
+    RefusalReason, Retry, Side, TableGrowth,
 };
-use policy::{Action, Direction, JudgedMessage, Limits, VerdictKind};
+use policy::{Action, Direction, JudgedMessage, Limits, Load, RuleLabel, VerdictKind};
 use tokio::time::Instant;
 
 use self::broker::BrokerEvidence;
 use self::messages::Unlogged;
+use self::teams::LatestNear;
 use crate::transport::LoopbackEnds;
 
 pub(super) use self::tracer::InFlight;
 use self::tracer::Tracer;
 use super::admission::Obstacle;
 use super::closing::Closing;
+use super::quota::RefusingRates;
 use crate::services::Services;
 use crate::services::memory::TableRoom;
 use crate::services::names::ConnectionFields;
 use crate::services::telemetry::{
     self, ActiveConnection, ClosedBy, ConnectionSummary, Incident, MessageLine, Milestone,
-    NoticeState, ProtocolMetrics, QuotaEvent, UNKNOWN,
+    NoticeState, ProtocolMetrics, QuotaEvent, UNKNOWN, is_near,
 };
 use crate::services::traffic::{ConnectionTraffic, ProblemKind};
 use crate::sockets::upstream::BrokerLeg;
@@ -66,6 +68,9 @@ pub(super) struct ConnectionRecord {
     notices: NoticeState,
     broker: BrokerEvidence,
     tracer: Tracer,
+    /// They are here because the gate asks its observer about each message.
+    refusing_rates: Option<Box<RefusingRates>>,
+    latest_near: LatestNear,
     /// Whether the log has named the connection for the size of its tables.
     has_large_tables: bool,
     /// Whether the end of the connection has been counted.
@@ -123,6 +128,8 @@ impl ConnectionRecord {
             notices: NoticeState::default(),
             broker: BrokerEvidence::default(),
             tracer: Tracer::new(),
+            refusing_rates: None,
+            latest_near: LatestNear::default(),
             has_large_tables: false,
             is_closed: false,
         })
@@ -153,6 +160,16 @@ impl ConnectionRecord {
     pub(super) fn limits_reloaded(&mut self, meter: &mut Meter) {
         self.tracer.limits_reloaded();
         meter.noted_from = [EVERY_MESSAGE; 2];
+    }
+
+    /// Sets or removes the rates beyond which the gate refuses the client's messages.
+    pub(super) fn set_refusing_rates(
+        &mut self,
+        rates: Option<Box<RefusingRates>>,
+        gate: &mut dyn Gate,
+    ) {
+        gate.set_refusing_rate(rates.as_ref().and_then(|it| it.rule()));
+        self.refusing_rates = rates;
     }
 
     #[inline]
@@ -284,8 +301,10 @@ impl ConnectionRecord {
         // Taking the lists also frees them, so that an idle connection keeps no memory.
         let lists = [&mut self.unlogged, &mut self.faults].map(std::mem::take);
         for message in lists.iter().flatten() {
-            if let Unlogged::OverLimit(refusal, _) = message {
-                self.count_refusal(refusal, gate);
+            match message {
+                Unlogged::OverLimit(refusal, _) => self.count_refusal(refusal, gate),
+                Unlogged::NearLimit(near) => self.count_near(near, gate),
+                _ => {}
             }
         }
 
@@ -536,6 +555,9 @@ impl ConnectionRecord {
 impl Observer for ConnectionRecord {
     fn observe(&mut self, message: &JudgedMessage<'_>) -> u64 {
         let noted_from = self.services.traffic.observe(&mut self.traffic, message);
+        if message.verdict == VerdictKind::Allowed && is_near(message.size, message.limit.size.0) {
+            self.note_near(message);
+        }
         if !message.limits.is_debugged() {
             return noted_from;
         }
@@ -547,8 +569,21 @@ impl Observer for ConnectionRecord {
     }
 
     fn over_limit(&mut self, refusal: Refusal, hints: Hints) {
+        if refusal.reason != RefusalReason::Size {
+            return messages::add_over_rate(&mut self.unlogged, refusal, hints);
+        }
         self.traffic.name_refusal(&refusal.ids);
         self.unlogged.push(Unlogged::OverLimit(refusal, hints));
+    }
+
+    fn exceeded_rate(&self, bytes: u64) -> Option<(RuleLabel, Retry)> {
+        self.refusing_rates.as_ref()?.exceeded(bytes)
+    }
+
+    fn charge_rates(&mut self, load: Load) {
+        if let Some(rates) = &self.refusing_rates {
+            rates.charge(load);
+        }
     }
 
     fn dropped_after_detach(&mut self, direction: Direction, address: Option<&str>) {

@@ -172,9 +172,9 @@ impl Situation {
             return (Drain::Idle, WaitUntil(time));
         }
 
-        // The other half of `--linger` is left for the close.
-        let next_look = now + BACKLOG_WAIT;
-        if has_backlog() && next_look < last_end + linger / 2 {
+        // The close then has only the moment by which the process outlasts `--linger`.
+        let next_look = (now + BACKLOG_WAIT).min(last_end + linger);
+        if has_backlog() && now < next_look {
             return match self.returns_jobs() {
                 true => (Drain::Idle, WithholdJobsUntil(next_look)),
                 false => (Drain::begin(self.jobs), WaitUntil(next_look)),
@@ -281,7 +281,8 @@ mod tests {
             (Return, Due, 1, "job", Idle, stop(2_001, 30_000)),
             (Return, Due, 25_000, "job upload", Idle, stop(27_000, 30_000)),
             (Return, Due, 27_000, "backlog", WatchesForJobs, wait(27_300)),
-            (Return, Due, 27_300, "backlog", Idle, end(32_300)),
+            (Return, Due, 29_900, "backlog", WatchesForJobs, wait(30_000)),
+            (Return, Due, 30_000, "backlog", Idle, end(35_000)),
             (Return, Idle, 1, "job", Idle, None),
             (Return, WatchesForJobs, 0, "temporary", WatchesForJobs, None),
             (Return, Due, 1, "temporary", AwaitsJobs, wait(25_000)),

@@ -154,9 +154,7 @@ async fn a_refusal_does_not_wait_after_its_denial_is_lifted() {
 #[tokio::test(start_paused = true)]
 async fn logins_that_a_debt_holds_still_show_that_all_clients_share_one_address() {
     let shared = with_rules("--rate 10msg/s");
-    for name in ["first", "second"] {
-        Script::Mqtt.burst(&shared, name, 2_000).await;
-    }
+    shared.services.quotas.hold_logins(60 * SECOND);
     let mut held = Vec::new();
     for number in 0..12 {
         held.push(

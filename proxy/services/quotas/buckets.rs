@@ -62,6 +62,18 @@ impl Bucket {
         (self.period.saturating_sub(owed) as f64 / self.cost) as u64
     }
 
+    /// The time until there is credit for all of this amount; none if it is more than the burst.
+    pub(crate) fn wait_for(&self, now: Nanos, amount: u64) -> Option<Nanos> {
+        let room = self.period.checked_sub(self.time(amount))?;
+        let owed = self.full_at().saturating_sub(now);
+        Some(owed.saturating_sub(room))
+    }
+
+    /// Whether a delayed connection waits for the next credit.
+    pub(crate) fn is_awaited(&self) -> bool {
+        self.queue.available_permits() == 0
+    }
+
     /// When there is credit again.
     pub(crate) fn ready_at(&self) -> Nanos {
         self.ready_if_full_at(self.full_at())

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 pub(crate) use self::buckets::{Bucket, Buckets, LONGEST_DURATION, Nanos, nanos_since};
 use self::debts::Debts;
-pub(crate) use self::debts::{Debt, DebtKeys, Debtor, OpenDebt};
+pub(crate) use self::debts::{Debt, Debtor, OpenDebt};
 use self::origins::Origins;
 use self::places::Places;
 pub(crate) use self::places::{Leniency, NoPlace, Place, PlaceRequest};
@@ -57,20 +57,16 @@ impl QuotaUsage {
         takes_over.then(|| self.hasher.hash_one((who.vhost, who.user, who.client)))
     }
 
-    /// The keys for the debts of a client under a rule, within the allowance of this owner.
-    pub(crate) fn debt_keys(&self, quota: &Quota, owner: u64, names: &QuotaNames<'_>) -> DebtKeys {
+    /// The key for the debt of a client under a rule, within the allowance of this owner.
+    pub(crate) fn debtor(&self, quota: &Quota, owner: u64, names: &QuotaNames<'_>) -> Debtor {
         let who = names.identities.first().copied().unwrap_or_default();
         let peer = who.peer.map(|peer| peer.to_canonical());
-        let address = self.hasher.hash_one((quota, owner, peer));
 
         // Only an MQTT id belongs to one client. Any other name is often shared by the replicas of an application.
-        let client = match self.holder(names) {
-            Some(holder) => self.hasher.hash_one((quota, owner, holder)),
-            None => self
-                .hasher
-                .hash_one((address, who.vhost, who.user, who.client)),
-        };
-        DebtKeys { client, address }
+        let client = self
+            .holder(names)
+            .ok_or((peer, who.vhost, who.user, who.client));
+        Debtor(self.hasher.hash_one((quota, owner, client)))
     }
 
     /// The rules that limit a client, each with the key of the allowance's owner.
@@ -114,23 +110,9 @@ impl QuotaUsage {
         self.places.lock().is_empty()
     }
 
-    /// Gives the loopback address so much debt that its logins are held for this time.
-    pub(crate) fn hold_logins(&self, policy: &Policy, time: std::time::Duration) {
-        let names = &QuotaNames {
-            identities: vec![policy::Identity {
-                peer: Some([127, 0, 0, 1].into()),
-                ..policy::Identity::default()
-            }],
-            by_token: Vec::new(),
-            later_vhost: None,
-            syntax: policy::AddressSyntax::Name,
-            takes_over: false,
-        };
-        for (quota, owner) in self.shares(policy, names) {
-            let keys = self.debt_keys(quota, owner, names);
-            self.debts
-                .hold_until(keys, self.now() + time.as_nanos() as u64);
-        }
+    /// Gives all clients with a rate so much debt that their logins are held for this time.
+    pub(crate) fn hold_logins(&self, time: std::time::Duration) {
+        self.debts.hold_until(self.now() + time.as_nanos() as u64);
     }
 
     /// When all allowances would be full again, if they had been charged with the debts too.

@@ -29,6 +29,8 @@ declare_metrics! {
     rule_limit: IntGaugeVec = "sizegate_rule_limit_bytes" ["rule", "direction"];
     /// The largest message that each rule has allowed in about the last hour.
     rule_largest: IntGaugeVec = "sizegate_rule_largest_bytes" ["rule", "direction"];
+    /// The largest message of each vhost that has reached 80 % of the limit of a rule in about the last hour.
+    rule_near_limit: IntGaugeVec = "sizegate_rule_near_limit_bytes" ["rule", "direction", "vhost"];
     /// Messages over the limit of each rule.
     rule_oversize: IntCounterVec = "sizegate_rule_oversize_total" ["rule", "direction", "verdict"];
     /// Always 1. The digest is equal for sizegates with the same limits.

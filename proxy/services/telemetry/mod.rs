@@ -44,6 +44,7 @@ pub(crate) use refusals::{Flush, RefusalLog};
 pub(crate) use registry::{MetricRegistry, OTHER, UNKNOWN};
 pub(crate) use report::closed;
 pub(crate) use report::{ConnectionSummary, panicked};
+pub(crate) use rules::{NearLimit, is_near};
 pub(crate) use selector::{selector_for, verified_selector_for};
 pub(crate) use shortage::{MemoryLimit, large_tables};
 pub(crate) use vhosts::VhostEvidence;

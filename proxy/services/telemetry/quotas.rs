@@ -1,14 +1,14 @@
-//! The log lines and counters for delayed, held and denied clients.
+//! The log lines and counters for what rates, connection limits and `--deny` do to clients.
 
 use std::sync::Weak;
 use std::sync::atomic::AtomicUsize;
 
 use policy::{Identity, Mode, QuotaKind, RuleLabel};
 
-use super::MetricRegistry;
 use super::report::connection_line;
+use super::{MetricRegistry, selector_for};
 use crate::services::names::{ConnectionFields, bounded, without_signatures};
-use crate::services::quotas::{Debtor, OpenDebt};
+use crate::services::quotas::OpenDebt;
 use crate::services::traffic::{ProblemKind, ProblemReport, Traffic};
 
 /// What a rate, a connection limit or `--deny` has done to a client, or would have in a dry run.
@@ -21,6 +21,8 @@ pub(crate) struct QuotaEvent {
     pub(crate) is_logged: bool,
     /// The debt, if that is the cause.
     pub(crate) debt: Option<OpenDebt>,
+    /// Whether the backlog would take minutes.
+    pub(crate) is_flood: bool,
     /// The client's bytes that wait for a rate, for as long as it is connected.
     pub(crate) backlog: Option<Weak<AtomicUsize>>,
 }
@@ -29,6 +31,8 @@ pub(crate) struct QuotaEvent {
 pub(crate) enum Restraint {
     /// A message waits.
     Delayed,
+    /// So many messages were refused. Their log lines are those of other refusals.
+    Refused(u64),
     /// The client's login waits for a place, or for a debt.
     Held,
     /// It has waited too long.
@@ -49,9 +53,12 @@ impl Restraint {
     pub(super) fn events_of(kind: QuotaKind) -> impl Iterator<Item = &'static str> {
         let restraints: &'static [Self] = match kind {
             QuotaKind::Connections => &[Self::Held, Self::HoldExpired],
-            QuotaKind::Messages | QuotaKind::Bytes => {
-                &[Self::Delayed, Self::Overflow(None), Self::Ended(None)]
-            }
+            QuotaKind::Messages | QuotaKind::Bytes => &[
+                Self::Delayed,
+                Self::Refused(0),
+                Self::Overflow(None),
+                Self::Ended(None),
+            ],
         };
         Self::events(restraints)
     }
@@ -65,13 +72,19 @@ impl Restraint {
     pub(crate) fn problem_kinds() -> impl Iterator<Item = ProblemKind> {
         let enforced = [
             Self::Denied,
+            Self::Refused(0),
             Self::Delayed,
             Self::Overflow(None),
             Self::Ended(None),
             Self::Held,
             Self::HoldExpired,
         ];
-        let foreseen = [Self::Delayed, Self::Overflow(None), Self::Held];
+        let foreseen = [
+            Self::Refused(0),
+            Self::Delayed,
+            Self::Overflow(None),
+            Self::Held,
+        ];
 
         let enforced = enforced.into_iter().map(|it| it.words(Mode::Enforce));
         let foreseen = foreseen.into_iter().map(|it| it.words(Mode::DryRun));
@@ -93,6 +106,8 @@ impl Restraint {
         Some(match (self, mode) {
             (Self::Delayed, Mode::Enforce) => ("delayed", ProblemKind::Delayed),
             (Self::Delayed, Mode::DryRun) => ("would-delay", ProblemKind::WouldDelay),
+            (Self::Refused(_), Mode::Enforce) => ("refused", ProblemKind::RateRefused),
+            (Self::Refused(_), Mode::DryRun) => ("would-refuse", ProblemKind::RateWouldRefuse),
             (Self::Held, Mode::Enforce) => ("held", ProblemKind::Held),
             (Self::Held, Mode::DryRun) => ("would-hold", ProblemKind::WouldHold),
             (Self::Overflow(_), Mode::Enforce) => ("full", ProblemKind::ReadAheadFull),
@@ -114,6 +129,7 @@ impl QuotaEvent {
             mode,
             is_logged: true,
             debt: None,
+            is_flood: false,
             backlog: None,
         }
     }
@@ -132,9 +148,16 @@ impl QuotaEvent {
 
         let rule = &*self.rule;
         let throttled = &metrics.families.throttled;
-        throttled
-            .with_label_values(&[event, &without_signatures(rule)])
-            .inc();
+        let counter = throttled.with_label_values(&[event, &without_signatures(rule)]);
+        if let Restraint::Refused(count) = self.restraint {
+            counter.inc_by(count);
+            let problem = ProblemReport {
+                count,
+                ..ProblemReport::of_rule(&kind, fields, &self.rule)
+            };
+            return traffic.problems().add_restraint(&problem, None);
+        }
+        counter.inc();
         if self.restraint == Restraint::Denied {
             return self.report_denial(traffic, fields);
         }
@@ -147,7 +170,11 @@ impl QuotaEvent {
             Restraint::Overflow(burst) => (None, None, burst.as_deref()),
             _ => (None, None, None),
         };
-        let hint = self.debt.map(|debt| debt_hint(debt.debtor));
+        let hint = match self.is_flood {
+            true => Some(flood_hint(&selector_for(fields))),
+            false => self.debt.map(|_| DEBT_HINT.to_owned()),
+        };
+        let hint = hint.as_deref();
 
         let mut problem = ProblemReport::of_rule(&kind, fields, &self.rule);
         problem.hint = hint.map(str::to_owned);
@@ -158,7 +185,9 @@ impl QuotaEvent {
         let backlog = backlog.filter(|_| self.restraint == Restraint::Delayed);
         traffic.problems().add_restraint(&problem, backlog);
 
-        let debt_seconds = self.debt.map(|debt| debt.left.as_secs_f64().ceil() as u64);
+        let debt_seconds = self
+            .debt
+            .map(|OpenDebt(left)| left.as_secs_f64().ceil() as u64);
         connection_line!(
             warn,
             fields,
@@ -202,13 +231,12 @@ impl QuotaEvent {
     }
 }
 
-fn debt_hint(debtor: Debtor) -> &'static str {
-    match debtor {
-        Debtor::Client => {
-            "this client is in debt, because its backlog has passed without the rate's delay"
-        }
-        Debtor::Address => {
-            "this IP address is in debt, because the backlogs of several client ids have passed without the rate's delay"
-        }
-    }
+fn flood_hint(selector: &str) -> String {
+    format!(
+        "the backlog needs over two minutes at this rate, and reaches the broker at once if the client leaves; \
+         if it is a flood, add --on-excess {selector}=refuse"
+    )
 }
+
+const DEBT_HINT: &str =
+    "this client is in debt, because its backlog has passed without the rate's delay";

@@ -18,7 +18,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
-use gate::{NotAccepted, Refusal};
+use gate::{NotAccepted, Refusal, RefusalReason};
 use policy::{Action, Direction, RuleLabel, VerdictKind};
 use tokio::time::Instant;
 use tracing::warn;
@@ -127,6 +127,8 @@ impl ClosedBy {
 /// What a gate knows about a refusal, beyond its [`Refusal`].
 #[derive(Debug, Default)]
 pub(crate) struct RefusalRemarks {
+    /// The further messages that are equal to this one.
+    pub(crate) repeats: u64,
     /// Whether the message may be larger than its reported size.
     pub(crate) is_lower_bound: bool,
     /// The product and the version that the client has announced.
@@ -259,7 +261,12 @@ impl RefusalTable {
 impl RepeatedRefusals {
     /// Remembers the ids of a line if they are new. Returns whether it has.
     fn admit_ids(&mut self, line: &RefusalLine) -> bool {
-        let Some(ids) = line.parts().0.map(|it| &it.ids).filter(|it| !it.is_empty()) else {
+        // A flood must not use up these lines. Its ids are in the records.
+        let Some(ids) = line
+            .oversized()
+            .map(|it| &it.ids)
+            .filter(|it| !it.is_empty())
+        else {
             return false;
         };
         let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(ids);
@@ -288,9 +295,9 @@ impl RepeatedRefusals {
 impl RefusalLine {
     fn new(fields: &ConnectionFields<'_>, mut event: RefusalEvent) -> Self {
         let (address, messages) = match &mut event {
-            RefusalEvent::Refused(refusal, _) => {
+            RefusalEvent::Refused(refusal, remarks) => {
                 refusal.ids = bounded_ids(&refusal.ids);
-                (refusal.address.take(), 1)
+                (refusal.address.take(), 1 + remarks.repeats)
             }
             RefusalEvent::NotAccepted(several) => (several.address.take(), several.messages),
             RefusalEvent::Dropped(several) => (several.address.take(), several.messages),
@@ -322,7 +329,8 @@ impl RefusalLine {
             claimed_name,
             library: remarks.library.clone(),
             direction: refusal.direction.as_str().to_owned(),
-            limit: refusal.limit,
+            reason: self.reason().map(str::to_owned),
+            limit: self.oversized().map(|it| it.limit),
             rule: without_signatures(&refusal.rule),
             action: refusal.action.as_str().to_owned(),
             verdict: refusal.verdict.as_str().to_owned(),
@@ -336,7 +344,7 @@ impl RefusalLine {
                 address: self.address.clone(),
                 message_id: refusal.ids.message_id.clone(),
                 correlation_id: refusal.ids.correlation_id.clone(),
-                size: refusal.size,
+                size: self.oversized().map(|it| it.size),
                 size_is_lower_bound: remarks.is_lower_bound,
             },
         })
@@ -373,6 +381,16 @@ impl RefusalLine {
 
     fn size(&self) -> u64 {
         self.parts().0.map_or(0, |it| it.size)
+    }
+
+    /// The refusal, unless a rate has caused it.
+    fn oversized(&self) -> Option<&Refusal> {
+        self.parts().0.filter(|it| it.reason == RefusalReason::Size)
+    }
+
+    /// The field `reason`, which only the refusals of a rate have.
+    fn reason(&self) -> Option<&'static str> {
+        (self.parts().0?.reason != RefusalReason::Size).then_some("rate")
     }
 
     /// The refusal, or else the broker's outcome.
@@ -418,9 +436,10 @@ impl RefusalLine {
             correlation_id = refusal.and_then(|it| it.ids.correlation_id.as_deref()),
             direction = self.direction().as_str(),
             messages = self.messages,
-            size = refusal.map(|it| it.size),
+            reason = self.reason(),
+            size = self.oversized().map(|it| it.size),
             size_is_lower_bound = remarks.is_lower_bound.then_some(true),
-            limit = refusal.map(|it| it.limit),
+            limit = self.oversized().map(|it| it.limit),
             rule = refusal.map(|it| &*it.rule),
             action = refusal.map(|it| it.action.as_str()),
             verdict = refusal.map(|it| it.verdict.as_str()),

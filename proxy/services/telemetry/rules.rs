@@ -33,6 +33,8 @@ struct SeriesTable {
     policy: Option<Arc<Policy>>,
     /// By label and direction: the largest size of each period, the current one first.
     sizes: BTreeMap<SeriesKey, [u64; PERIODS]>,
+    /// The same for the messages near their limit, by the label of the vhost too. At most [`MAX_NEAR`].
+    near: BTreeMap<(SeriesKey, String), [u64; PERIODS]>,
     /// The number of the current period.
     period: u64,
     /// By the name of the rule; at most [`MAX_DATED`].
@@ -42,6 +44,14 @@ struct SeriesTable {
 }
 
 type SeriesKey = [String; 2];
+
+/// An allowed message that [`is_near`] its limit.
+#[derive(Clone, Debug)]
+pub(crate) struct NearLimit {
+    pub(crate) rule: RuleLabel,
+    pub(crate) direction: Direction,
+    pub(crate) size: u64,
+}
 
 impl RuleMetrics {
     pub(super) fn new(families: Families, settings: SharedSettings) -> Self {
@@ -69,6 +79,16 @@ impl RuleMetrics {
         self.families.rule_oversize.with_label_values(&labels).inc();
     }
 
+    /// Records the vhost of a message near its limit. If the table is full, the alert only names the rule.
+    pub(crate) fn count_near(&self, near: &NearLimit, vhost: &str) {
+        let mut table = self.current_table();
+        let key = (table.key_of(&near.rule, near.direction), vhost.to_owned());
+        if table.near.len() < MAX_NEAR || table.near.contains_key(&key) {
+            let [current, ..] = table.near.entry(key).or_default();
+            *current = near.size.max(*current);
+        }
+    }
+
     /// Brings the largest sizes up to date.
     pub(crate) fn update(&self, uptime: Duration) {
         let mut table = self.current_table();
@@ -79,6 +99,19 @@ impl RuleMetrics {
             let gauge = self.families.rule_largest.with_label_values(key);
             gauge.set(clamped(largest));
         }
+
+        let SeriesTable { sizes, near, .. } = &mut *table;
+        near.retain(|(key @ [rule, direction], vhost), near| {
+            let (gauges, labels) = (&self.families.rule_near_limit, [rule, direction, vhost]);
+            // A reload may have removed the rule.
+            let largest = near.iter().max().filter(|_| sizes.contains_key(key));
+            let largest = largest.copied().unwrap_or(0);
+            match largest {
+                0 => _ = gauges.remove_label_values(&labels),
+                _ => gauges.with_label_values(&labels).set(clamped(largest)),
+            }
+            largest > 0
+        });
     }
 
     /// The dated sizes of the rules by their names, as of the last update.
@@ -96,6 +129,8 @@ impl RuleMetrics {
         let mut table = self.current_table();
         for (direction, rule) in &reassignment.vacated {
             let key = table.key_of(rule, *direction);
+            let near = table.near.iter_mut().filter(|((its, _), _)| *its == key);
+            near.for_each(|(_, sizes)| sizes.fill(0));
             table.sizes.entry(key).and_modify(|sizes| sizes.fill(0));
             table.dated.remove(&rule.name().to_string());
         }
@@ -236,11 +271,17 @@ impl SeriesTable {
     fn begin_period(&mut self, period: u64) {
         let passed = period.saturating_sub(self.period).min(PERIODS as u64) as usize;
         self.period = period.max(self.period);
-        for sizes in self.sizes.values_mut() {
+        for sizes in self.sizes.values_mut().chain(self.near.values_mut()) {
             sizes.rotate_right(passed);
             sizes.iter_mut().take(passed).for_each(|size| *size = 0);
         }
     }
+}
+
+/// Whether a size has reached 80 % of a limit, as in the alert `SizegateLimitApproached`.
+#[inline]
+pub(crate) fn is_near(size: u64, limit: u64) -> bool {
+    limit > 0 && u128::from(size) * 5 >= u128::from(limit) * 4
 }
 
 fn key(label: &str, direction: Direction) -> SeriesKey {
@@ -259,6 +300,7 @@ fn label(rule: &RuleLabel) -> String {
 const VERDICTS: [VerdictKind; 2] = [VerdictKind::Denied, VerdictKind::WouldDeny];
 /// The rules of one direction that get series of their own. Each has four.
 const MAX_RULES: usize = 256;
+const MAX_NEAR: usize = 512;
 /// Twice as many as `top` lists. The marks of further rules do not end.
 const MAX_DATED: usize = 4_000;
 /// An hour, and the period that has begun.

@@ -319,6 +319,7 @@ fn repeated_refusals_are_one_entry_and_the_oldest_leaves() {
     let refuse = |address: &str, size| {
         let fields = fields_of("");
         let refusal = gate::Refusal {
+            reason: gate::RefusalReason::Size,
             direction: Direction::ToBroker,
             verdict: VerdictKind::Denied,
             action: policy::Action::Reject,

@@ -199,7 +199,10 @@ enum Value {
 impl Value {
     /// None for a switch.
     fn of(flag: &Flag) -> Option<Self> {
-        let form = flag.value?.trim_start_matches(PREFIX);
+        let form = flag
+            .value?
+            .trim_start_matches(PREFIX)
+            .trim_start_matches("[SELECTORS=]");
         if form.ends_with("FILE") || form == "DIR" {
             return Some(Self::File);
         }

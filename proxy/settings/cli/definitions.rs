@@ -79,6 +79,9 @@ pub(crate) enum FlagScope {
 
 pub(crate) const HELP: &str = "--help";
 pub(crate) const ON_BROKER_DOWN: &str = "--on-broker-down";
+pub(crate) const ON_EXCESS: &str = "--on-excess";
+/// The form of its value.
+pub(super) const EXCESS_RULE: &str = "[SELECTORS=]delay|refuse";
 pub(crate) const ON_OVERSIZE_FOR: &str = "--on-oversize-for";
 pub(crate) const TLS_CLIENT_AUTH: &str = "--tls-client-auth";
 pub(crate) const TLS_CURVES: &str = "--tls-curves";

@@ -111,6 +111,11 @@ declare_flags! {
     #[argh(option, arg_name = "RULE")]
     rate: Vec<String>,
 
+    /// what to do with a message beyond its rate: delay it, or refuse it like one that is too large. For all clients,
+    /// or for certain ones, such as client:meter7=refuse. Repeatable [default: delay]
+    #[argh(option, arg_name = "[SELECTORS=]delay|refuse")]
+    on_excess: Vec<String>,
+
     /// the most connections: a default for each IP address, such as 10, or a rule for certain clients, such as
     /// user:*=100; 0 is no limit. Repeatable
     #[argh(option, arg_name = "RULE")]
@@ -154,7 +159,8 @@ declare_flags! {
     #[argh(option, arg_name = "reject|detach|close", default = "OnOversize::Reject", from_str_fn(values::on_oversize))]
     on_oversize: OnOversize,
 
-    /// the same for certain clients, such as user:celery=detach. Repeatable
+    /// the same for certain clients, such as user:celery=detach. With the mode warn, their messages pass, and are only
+    /// counted and logged. Repeatable
     #[argh(option, arg_name = "SELECTORS=MODE")]
     on_oversize_for: Vec<String>,
 

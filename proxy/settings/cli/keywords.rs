@@ -6,7 +6,7 @@
 use policy::Selector;
 
 use super::addresses::split_listener;
-use super::definitions::Flag;
+use super::definitions::{EXCESS_RULE, Flag};
 use super::per_listener::PREFIX;
 
 /// Whether a word is this keyword, in any letter case, and with underscores or hyphens.
@@ -23,10 +23,10 @@ pub(crate) fn is_keyword(word: &str, keyword: &str) -> bool {
 pub(super) fn usual_value(flag: &Flag, value: &str) -> String {
     match (flag.value.unwrap_or_default(), value.rsplit_once('=')) {
         ("SELECTORS", _) => usual_selectors(value),
-        ("RULE" | "SELECTORS=MODE", Some((selectors, amount))) => {
+        ("RULE" | "SELECTORS=MODE" | EXCESS_RULE, Some((selectors, amount))) => {
             format!("{}={}", usual_selectors(selectors), usual_amount(amount))
         }
-        ("RULE" | "SIZE", _) => usual_amount(value),
+        ("RULE" | "SIZE" | EXCESS_RULE, _) => usual_amount(value),
         ("SIZE|auto", _) => one_of("none|auto", value),
         (form, _) => match (form.strip_prefix(PREFIX), split_listener(value)) {
             (Some(choices), Some((_, own))) => {
@@ -57,7 +57,7 @@ fn usual_amount(amount: &str) -> String {
     let (word, period) = amount.split_at(amount.find('/').unwrap_or(amount.len()));
     let lower = word.to_ascii_lowercase();
     match lower.trim() {
-        "none" | "reject" | "detach" | "close" => lower + period,
+        "none" | "reject" | "detach" | "close" | "warn" | "delay" | "refuse" => lower + period,
         _ => amount.to_owned(),
     }
 }

@@ -36,7 +36,7 @@ pub(crate) use argv::MAX_FAULTS;
 pub(crate) use argv::TypedFlag;
 pub(crate) use definitions::{Flag, flags, in_effect, typed_flags};
 pub(crate) use definitions::{
-    ON_BROKER_DOWN, ON_OVERSIZE_FOR, TLS_CLIENT_AUTH, TLS_CURVES, quoted,
+    ON_BROKER_DOWN, ON_EXCESS, ON_OVERSIZE_FOR, TLS_CLIENT_AUTH, TLS_CURVES, quoted,
 };
 pub(crate) use flags::Flags;
 pub(crate) use guesses::unknown_command;
@@ -48,7 +48,9 @@ pub(crate) use plural::counted;
 pub(crate) use spaces::is_free_text;
 pub use stop::EarlyExit;
 pub(crate) use stop::FAILED;
-pub(crate) use values::{DrainJobs, OnBrokerDown, ambiguous_month, duration, on_oversize};
+pub(crate) use values::{
+    DrainJobs, OnBrokerDown, ambiguous_month, duration, on_excess, on_oversize,
+};
 pub(crate) use values::{Shell, server_name};
 
 use self::definitions::{FlagScope, HELP, definition};

@@ -7,7 +7,7 @@ use std::ffi::OsString;
 use std::iter::Peekable;
 
 use super::addresses::split_listener;
-use super::definitions::Flag;
+use super::definitions::{EXCESS_RULE, Flag};
 use super::per_listener::PREFIX;
 use super::{values, without_password};
 
@@ -19,7 +19,7 @@ pub(super) fn whole_value(
 ) -> Result<String, String> {
     let form = flag.value.unwrap_or_default();
     let marks: &[char] = match form {
-        "RULE" | "SELECTORS" | "SELECTORS=MODE" => &['=', ','],
+        "RULE" | "SELECTORS" | "SELECTORS=MODE" | EXCESS_RULE => &['=', ','],
         _ if form == "GROUP" || form.starts_with(PREFIX) => &['='],
         _ => &[],
     };
@@ -77,7 +77,7 @@ pub(crate) fn is_free_text(form: &str) -> bool {
 /// The position of the `=` between the two halves of a value. Any other one is part of a name.
 fn separator(form: &str, value: &str) -> Option<usize> {
     match form {
-        "RULE" | "SELECTORS=MODE" => value.rfind('='),
+        "RULE" | "SELECTORS=MODE" | EXCESS_RULE => value.rfind('='),
         "GROUP" => value.find('='),
         _ if form.starts_with(PREFIX) => split_listener(value).and(value.find('=')),
         _ => None,

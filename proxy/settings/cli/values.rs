@@ -11,7 +11,7 @@ use gate::protocols::mqtt::MessageSize;
 use gate::protocols::{OnUnknown, ProtocolChoice};
 use ipnet::IpNet;
 use parsers::proxy_protocol::Version;
-use policy::{AmqpSize, ByteSize, OnOversize, VhostSource};
+use policy::{AmqpSize, ByteSize, OnExcess, OnOversize, VhostSource};
 use tokio_rustls::rustls::pki_types::ServerName;
 use tracing::Level;
 
@@ -70,6 +70,7 @@ macro_rules! choices {
 choices! {
     on_unknown: OnUnknown { "close" => Close, "forward" => Forward }
     on_oversize: OnOversize { "reject" => Reject, "detach" => Detach, "close" => Close }
+    on_excess: OnExcess { "delay" => Delay, "refuse" => Refuse }
     presettled: Presettled { "forward" => Forward, "unsettled" => Unsettled }
     mqtt_size: MessageSize { "packet" => Packet, "remaining-length" => RemainingLength, "payload" => Payload }
     amqp_size: AmqpSize { "message" => Message, "body" => Body }

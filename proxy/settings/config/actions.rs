@@ -1,25 +1,25 @@
 //! Reads the rules that choose the action for certain clients, and those that only select clients.
 
 use policy::{
-    ByteSize, ClientRule, Group, OnOversize, RuleLabel, Selector, SelectorKind, clients_spec,
-    network,
+    ByteSize, ClientAction, ClientRule, Group, OnExcess, RuleLabel, Selector, SelectorKind,
+    clients_spec, network,
 };
 
 use super::problem::parse_each;
 use super::quotas::for_clients;
 use super::{Problem, Warning};
-use crate::settings::cli::{self, CommandLine, ON_OVERSIZE_FOR};
+use crate::settings::cli::{self, CommandLine, ON_EXCESS, ON_OVERSIZE_FOR};
 
 /// All valid rules of `--on-oversize-for`. Adds the problems with the others to `problems`.
 pub(super) fn read(
     line: &CommandLine,
     groups: &[Group],
     problems: &mut Vec<Problem>,
-) -> Vec<ClientRule<OnOversize>> {
+) -> Vec<ClientRule<ClientAction>> {
     let rule = |text: &str| {
         let (typed, word) = text.rsplit_once('=').ok_or("`=MODE` is missing")?;
-        let value = cli::on_oversize(word.trim())
-            .map_err(|_| format!("`{word}` is not a mode; use reject, detach or close"))?;
+        let value = client_action(word.trim())
+            .ok_or_else(|| format!("`{word}` is not a mode; use reject, detach, close or warn"))?;
         let selectors = for_clients(typed, groups)?;
         let rule = RuleLabel::new(ON_OVERSIZE_FOR, Some(typed), Some(word), selectors);
         Ok(ClientRule { rule, value })
@@ -28,6 +28,37 @@ pub(super) fn read(
     let texts = &line.flags.on_oversize_for;
     parse_each(line, ON_OVERSIZE_FOR, texts, problems, |text| {
         rule(text).map_err(|fault| Problem::new(ON_OVERSIZE_FOR, text, expected(fault)))
+    })
+}
+
+fn client_action(word: &str) -> Option<ClientAction> {
+    match word {
+        "warn" => Some(ClientAction::Warn),
+        _ => cli::on_oversize(word).ok().map(ClientAction::Refuse),
+    }
+}
+
+/// All valid rules of `--on-excess`. Adds the problems with the others to `problems`.
+pub(super) fn read_on_excess(
+    line: &CommandLine,
+    groups: &[Group],
+    problems: &mut Vec<Problem>,
+) -> Vec<ClientRule<OnExcess>> {
+    let rule = |text: &str| {
+        let (typed, word) = match text.rsplit_once('=') {
+            Some((typed, word)) => (Some(typed), word),
+            None if text.contains(':') => return Err("`=refuse` or `=delay` is missing".to_owned()),
+            None => (None, text),
+        };
+        let value = cli::on_excess(word.trim())
+            .map_err(|_| format!("`{word}` is not a mode; use delay or refuse"))?;
+        let selectors = typed.map_or(Ok(Vec::new()), |text| for_clients(text, groups))?;
+        let rule = RuleLabel::new(ON_EXCESS, typed, Some(word), selectors);
+        Ok(ClientRule { rule, value })
+    };
+    let expected = |fault| format!("a mode, or a rule such as client:meter7=refuse; {fault}");
+    parse_each(line, ON_EXCESS, &line.flags.on_excess, problems, |text| {
+        rule(text).map_err(|fault| Problem::new(ON_EXCESS, text, expected(fault)))
     })
 }
 
@@ -96,7 +127,8 @@ fn copied_value(selector: &Selector) -> Option<String> {
     let is_value = amount.parse::<ByteSize>().is_ok()
         || super::quotas::is_rate(amount)
         || cli::duration(amount).is_ok()
-        || cli::on_oversize(amount).is_ok();
+        || cli::on_excess(amount).is_ok()
+        || client_action(amount).is_some();
     is_value.then(|| value.to_owned())
 }
 

@@ -36,15 +36,21 @@ pub(super) fn of(line: &CommandLine, rules: &Rules) -> String {
         listed(&rules.spec.quotas, |quota| {
             format!("{} {} {:?}", quota.kind.name(), quota.amount, quota.period)
         }),
-        listed(&rules.spec.actions, |rule| format!("{:?}", rule.value)),
+        listed(&rules.spec.actions, |rule| match rule.value.refusal() {
+            Some(action) => format!("{action:?}"),
+            None => format!("{:?}", rule.value),
+        }),
     ];
 
-    // Limits without a denial keep the digest that stored snapshots have.
+    // Limits without a denial and without `--on-excess` keep the digest that stored snapshots have.
     let mut denied = Vec::from_iter(rules.spec.denied.iter().map(selectors_of));
     denied.sort();
-    let denied = Some(denied).filter(|lines| !lines.is_empty());
+    let on_excess = listed(&spec.on_excess, |rule| format!("{:?}", rule.value));
+    let optional = [denied, on_excess].into_iter();
 
-    let parts = parts.into_iter().chain(denied);
+    let parts = parts
+        .into_iter()
+        .chain(optional.filter(|lines| !lines.is_empty()));
     let text = Vec::from_iter(parts.map(|lines| lines.join("\n"))).join("\n\n");
     let mut hex = HEXLOWER.encode(digest(&SHA256, text.as_bytes()).as_ref());
     hex.truncate(DIGITS);

@@ -34,6 +34,7 @@ pub(crate) fn read(line: &CommandLine, problems: &mut Vec<Problem>) -> Rules {
     spec.denied = clients(actions::DENY, &line.flags.deny);
     spec.quotas = quotas::read(line, &spec.groups, problems, &mut ambiguous);
     spec.actions = actions::read(line, &spec.groups, problems);
+    spec.on_excess = actions::read_on_excess(line, &spec.groups, problems);
     spec.options = options(line);
 
     Rules { spec, ambiguous }

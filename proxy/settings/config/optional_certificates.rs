@@ -21,6 +21,7 @@ pub(super) fn warnings(line: &CommandLine, rules: &Rules) -> Vec<Warning> {
         .chain(open_rules(&rules.spec.send_rules))
         .chain(open_rules(&rules.spec.receive_rules))
         .chain(open_rules(&rules.spec.quotas))
+        .chain(open_rules(&rules.spec.on_excess))
         .chain(open_rules(&rules.spec.actions));
     flags.map(|flag| Warning::effect(&flag, HINT)).collect()
 }

@@ -94,13 +94,14 @@ pub(crate) fn listed(flags: &[String]) -> String {
 }
 
 /// The flags that set limits.
-pub(crate) const LIMITS: [&str; 8] = [
+pub(crate) const LIMITS: [&str; 9] = [
     "--deny",
     "--max-message-size",
     "--max-receive-size",
     "--limit",
     "--receive-limit",
     "--rate",
+    "--on-excess",
     "--connections",
     "--group",
 ];

@@ -180,6 +180,7 @@ pub(super) fn find(line: &CommandLine, rules: &Rules, policy: &Policy) -> Vec<Wa
     warnings.extend(review.mistakes(&limits.receive_rules, &syntaxes));
     warnings.extend(review.mistakes(&rules.spec.quotas, &syntaxes));
     warnings.extend(review.mistakes(&rules.spec.actions, &syntaxes));
+    warnings.extend(review.mistakes(&rules.spec.on_excess, &syntaxes));
     warnings.extend(review.mistakes(&rules.spec.unadvertised, &syntaxes));
     warnings.extend(review.mistakes(&rules.spec.debugged, &syntaxes));
     warnings.extend(review.mistakes(&rules.spec.denied, &syntaxes));
@@ -215,21 +216,24 @@ pub(super) fn find(line: &CommandLine, rules: &Rules, policy: &Policy) -> Vec<Wa
 }
 
 /// The value of each rule by its text, in a form that does not depend on its spelling.
-fn values_by_rule(rules: &Rules) -> HashMap<&str, (u64, Duration)> {
+fn values_by_rule(rules: &Rules) -> HashMap<&str, String> {
     let sizes = rules
         .spec
         .send_rules
         .iter()
         .chain(&rules.spec.receive_rules);
-    let sizes = sizes.map(|it| (it.text(), (it.limit().size.0, Duration::ZERO)));
+    let sizes = sizes.map(|it| (it.text(), it.limit().size.0.to_string()));
     let actions = rules.spec.actions.iter();
-    let actions = actions.map(|it| (it.text(), (it.value as u64, Duration::ZERO)));
-    let quotas = rules
-        .spec
-        .quotas
-        .iter()
-        .map(|it| (it.text(), (it.amount, it.period)));
-    sizes.chain(actions).chain(quotas).collect()
+    let actions = actions.map(|it| (it.text(), it.value.as_str().to_owned()));
+    let on_excess = rules.spec.on_excess.iter();
+    let on_excess = on_excess.map(|it| (it.text(), it.value.as_str().to_owned()));
+    let quotas = rules.spec.quotas.iter();
+    let quotas = quotas.map(|it| (it.text(), format!("{}/{:?}", it.amount, it.period)));
+    sizes
+        .chain(actions)
+        .chain(on_excess)
+        .chain(quotas)
+        .collect()
 }
 
 /// The clients of a redirect have different brokers, so their port cannot track a single broker.
@@ -401,7 +405,13 @@ impl Review<'_> {
         self.amqp_receive_limits().next()?;
         let mut actions = [("--on-oversize", self.limits.on_oversize)]
             .into_iter()
-            .chain(rules.spec.actions.iter().map(|it| (it.text(), it.value)));
+            .chain(
+                rules
+                    .spec
+                    .actions
+                    .iter()
+                    .filter_map(|it| Some((it.text(), it.value.refusal()?))),
+            );
         let (flag, _) = actions.find(|(_, action)| *action != OnOversize::Reject)?;
         Some(Warning::effect(
             flag,

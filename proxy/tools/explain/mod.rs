@@ -5,8 +5,9 @@ use std::ffi::OsString;
 
 use gate::protocols::{ProtocolChoice, syntaxes_of};
 use policy::{
-    AddressSyntax, AnyRule, Choice, ClientNames, Direction, Explanation, Identity, Limit, Mode,
-    OnOversize, Question, SelectorKind, VhostSource, WhyNot, explain_action, explain_quotas,
+    AddressSyntax, AnyRule, Choice, ClientAction, ClientNames, Direction, Explanation, Identity,
+    Limit, Mode, Question, QuotaKind, SelectorKind, VhostSource, WhyNot, explain_action,
+    explain_excess, explain_quotas,
 };
 
 use super::live::ask_for_snapshot;
@@ -226,15 +227,30 @@ impl Config {
             paragraphs.push(format!("{}: {rule}{}", kind.name(), other_rules(&choice)));
         }
 
-        if let Some(choice) = explain_action(&self.settings.policy, &question) {
-            let action = match choice.rule.map_or(spec.on_oversize, |it| it.value) {
-                OnOversize::Reject => "reject",
-                OnOversize::Detach => "detach",
-                OnOversize::Close => "close",
-            };
-            let rule = choice.rule.map_or("--on-oversize", AnyRule::text);
+        if let Some(choice) = explain_excess(&self.settings.policy, &question) {
+            let mode = choice.rule.map_or_default(|it| it.value).as_str();
+            let rule = choice.rule.map_or(cli::ON_EXCESS, AnyRule::text);
             let others = other_rules(&choice);
-            paragraphs.push(format!("over the limit: {action}, set by {rule}{others}"));
+            paragraphs.push(format!("over the rate: {mode}, set by {rule}{others}"));
+        } else if spec
+            .quotas
+            .iter()
+            .any(|it| it.kind != QuotaKind::Connections)
+        {
+            paragraphs.push("over the rate: delay, the default of --on-excess".to_owned());
+        }
+
+        if let Some(choice) = explain_action(&self.settings.policy, &question) {
+            let action = choice.rule.map_or(spec.on_oversize.into(), |it| it.value);
+            let effect = match action {
+                ClientAction::Warn => ", so larger messages are logged and forwarded",
+                ClientAction::Refuse(_) => "",
+            };
+            let (action, others) = (action.as_str(), other_rules(&choice));
+            let rule = choice.rule.map_or("--on-oversize", AnyRule::text);
+            paragraphs.push(format!(
+                "over the limit: {action}, set by {rule}{effect}{others}"
+            ));
         }
 
         // A denial comes first, because no other rule then matters.

@@ -333,6 +333,9 @@ fn settings_of(rules: &Rules, groups: &[String]) -> HashMap<String, Vec<Setting>
     for rule in &rules.spec.actions {
         add(rule, "action", format!("{:?}", rule.value));
     }
+    for rule in &rules.spec.on_excess {
+        add(rule, "excess", format!("{:?}", rule.value));
+    }
     for rule in &rules.spec.unadvertised {
         add(rule, "unadvertised", String::new());
     }

@@ -19,6 +19,9 @@ use crate::tools::snapshot::UNDATED;
 /// The notes on a change, for the nodes that have made these observations.
 pub(super) fn of(change: &PlannedChange, observed: &[&Observed]) -> Vec<String> {
     let mut notes = about_flags(change, observed);
+    notes.extend(change.then.judge.policy().warning_rules().map(|rule| {
+        format!("{rule} forwards the oversized messages of its clients, so these are not listed as refused.")
+    }));
     for observed in observed {
         notes.extend(about_broker(change, observed));
         notes.extend(about_workers(change, observed));
@@ -127,8 +130,9 @@ pub(super) fn lowered_send_limit(
 ) -> Option<Limit> {
     let limit = then.send_limit(note);
     let is_lower = now.is_dry_run() && !then.is_dry_run()
+        || now.warns(note)
         || now.send_limit(note).allows(limit.size.0.saturating_add(1));
-    (is_lower && !limit.allows(note.size)).then_some(limit)
+    (is_lower && !limit.allows(note.size) && !then.warns(note)).then_some(limit)
 }
 
 fn about_workers(change: &PlannedChange, observed: &Observed) -> Vec<String> {

@@ -77,6 +77,15 @@ impl PlannedChange {
             replaces_flags,
         })
     }
+
+    /// Whether a client may lose its rule of `warn`. Any other mode or group can cause that.
+    pub(super) fn may_end_warning(&self) -> bool {
+        let [now, then] = [&self.now, &self.then].map(|limits| {
+            let flags = &limits.line.flags;
+            (&flags.on_oversize_for, &flags.group)
+        });
+        now != then && self.now.judge.policy().warning_rules().next().is_some()
+    }
 }
 
 impl CompiledLimits {
@@ -119,6 +128,16 @@ impl CompiledLimits {
 
     pub(super) fn is_dry_run(&self) -> bool {
         self.line.flags.dry_run
+    }
+
+    /// Whether a rule of `warn` lets the oversized messages of a note's client pass.
+    pub(super) fn warns(&self, note: &Note) -> bool {
+        let policy = self.judge.policy();
+        let warns = || {
+            let names = note.names_with(note.identity());
+            policy.warning_for(&names, &note.limits(policy)).is_some()
+        };
+        policy.warning_rules().next().is_some() && warns()
     }
 
     fn new(line: &CommandLine, text: &Result<Arc<str>, String>) -> Result<Self, Problems> {

@@ -172,7 +172,7 @@ pub(super) fn doubt(change: &PlannedChange, observed: &Observed) -> Option<&'sta
 }
 
 /// The names of a client, with one of its IP addresses.
-struct Seen<'a> {
+pub(super) struct Seen<'a> {
     vhost: Option<&'a str>,
     user: Option<&'a str>,
     client: Option<&'a str>,
@@ -199,12 +199,12 @@ impl<'a> Seen<'a> {
         }
     }
 
-    fn of_row(row: &'a ClientRow, peer: IpAddr) -> Self {
+    pub(super) fn of_row(row: &'a ClientRow, peer: IpAddr) -> Self {
         let noted = row.peaks.sightings().next();
         Self::new(&row.sums.client, peer, noted.map(|it| &*it.note))
     }
 
-    fn names(&self) -> ClientNames<'a> {
+    pub(super) fn names(&self) -> ClientNames<'a> {
         let who = Identity {
             peer: Some(self.peer),
             vhost: self.vhost,

@@ -125,7 +125,8 @@ fn settings(limits: &CompiledLimits) -> Settings {
     add_quotas(&mut all, &limits.spec);
 
     let spec = &limits.spec;
-    for rule in spec.actions.iter().map(|it| &it.rule) {
+    let actions = spec.actions.iter().map(|it| &it.rule);
+    for rule in actions.chain(spec.on_excess.iter().map(|it| &it.rule)) {
         add(
             &mut all,
             Setting::of(rule),

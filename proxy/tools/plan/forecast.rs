@@ -17,13 +17,13 @@ use super::edits::{FlagEdit, edits};
 use super::hidden::{Doubts, HiddenMessages, MASKED, Reach, UNRECORDED, compare};
 use super::outranked::{self, Outranking};
 use super::{caveats, quotas};
+use crate::services::telemetry::is_near;
 use crate::services::traffic::sizes::replay::sightings;
 use crate::services::traffic::{Note, Sighting, SizeClass, smallest_similar};
 use crate::settings::cli::EarlyExit;
 use crate::tools::report::marks::are_several;
 use crate::tools::report::observed::Observed;
 use crate::tools::shared::broker_side::{Publishes, only_delivered};
-use crate::tools::shared::text::is_near;
 use crate::tools::shared::{state_caveats, watch_time};
 use crate::tools::snapshot::{NodeLimits, Process};
 
@@ -93,7 +93,7 @@ pub(super) struct ForecastRow<'a> {
     pub(super) largest: u64,
     /// The time since a message of about that size was last seen.
     pub(super) age_seconds: u64,
-    /// The limit that is enforced today; 0 is none, as in a dry run.
+    /// The limit that is enforced today; 0 is none, as in a dry run or under `warn`.
     pub(super) now: u64,
     pub(super) then: u64,
     pub(super) rule: RuleLabel,
@@ -358,10 +358,11 @@ impl<'a> Forecast<'a> {
             return then.rule;
         }
 
-        let now = (!change.now.is_dry_run()).then(|| change.now.judge.limit(note));
+        let is_enforced = !change.now.is_dry_run() && !change.now.warns(note);
+        let now = is_enforced.then(|| change.now.judge.limit(note));
         let row = || ForecastRow::new(note, last_seen, now.as_ref(), &then);
         let passes_today = now.as_ref().is_none_or(|limit| limit.allows(size));
-        match (passes_today, then.allows(size)) {
+        match (passes_today, then.allows(size) || change.then.warns(note)) {
             (true, false) if then.allows(accepted_size(note, observed)) => {}
             (true, false) => self.newly_refused.push(row()),
             (false, true) => self.newly_permitted.push(row()),

@@ -79,7 +79,7 @@ impl<'a> HiddenMessages<'a> {
         doubts: &mut Doubts,
     ) {
         let PlannedChange { now, then, .. } = self.change;
-        // A message that has passed only because of a dry run has had no limit.
+        // A message that has passed only because of a dry run or of `warn` has had no limit.
         let had_no_limit = |class: &&SizeClass| {
             class.largest.verdict != VerdictKind::Allowed
                 || class.first_reloads != self.observed.reloads
@@ -88,7 +88,7 @@ impl<'a> HiddenMessages<'a> {
         let classes = Vec::from_iter(self.classes());
         self.doubt_classes(comparison, &classes, &is_open, doubts);
 
-        if now.is_dry_run() {
+        if now.is_dry_run() || self.change.may_end_warning() {
             // If the dry run continues, only its new rules can cause a doubt.
             let tried = now
                 .rules

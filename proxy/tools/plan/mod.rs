@@ -9,6 +9,7 @@
 //! | `hidden` | finds what the change may do to the messages that the notes only stand for |
 //! | `masked` | finds the denials that may match the hidden part of a name |
 //! | `outranked` | finds the rules that keep a changed one from an observed client |
+//! | `quotas` | finds the rates and connection limits that may restrain a client |
 //! | `caveats` | says what else the operator should know |
 //! | `output` | prints the result |
 

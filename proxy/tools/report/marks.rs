@@ -11,10 +11,11 @@ use super::links::link_rows;
 use super::recency::mark_outdated;
 use super::search::index_rows;
 use super::{GroupDirection, GroupReport, Mark, Report, RuleReport, SPAN_SECONDS};
+use crate::services::telemetry::is_near;
 use crate::services::traffic::{
     ByDirection, Latest, MARKED, MAX_UNSAMPLED, MAX_USERS, MOST_CLIENTS, MOST_MESSAGES, ProblemKind,
 };
-use crate::tools::shared::text::{denied_clients, is_near};
+use crate::tools::shared::text::denied_clients;
 
 /// Whether sizegate refuses anything.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

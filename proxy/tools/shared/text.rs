@@ -118,11 +118,6 @@ pub(crate) fn json_text(value: &impl Serialize) -> String {
     json
 }
 
-/// Whether a size has reached 80 % of a limit, as in the alert `SizegateLimitApproached`.
-pub(crate) fn is_near(size: u64, limit: u64) -> bool {
-    limit > 0 && u128::from(size) * 5 >= u128::from(limit) * 4
-}
-
 pub(crate) fn age(seconds: u64) -> String {
     match seconds {
         0..60 => format!("{seconds}s"),

@@ -19,6 +19,7 @@ pub(crate) fn facts(listen: &str) -> Facts {
 
 pub(super) fn refusal(address: &str) -> gate::Refusal {
     gate::Refusal {
+        reason: gate::RefusalReason::Size,
         direction: policy::Direction::ToBroker,
         verdict: policy::VerdictKind::Denied,
         action: policy::Action::Reject,

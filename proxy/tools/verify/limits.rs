@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
-use policy::{Direction, Identity, Mode, Policy, RuleLabel, RuleUsage, all_syntaxes};
+use policy::{ClientNames, Direction, Identity, Mode, Policy, RuleLabel, RuleUsage, all_syntaxes};
 
 use super::{Check, CheckTopic, Status};
 use crate::services::names::without_signatures;
@@ -19,6 +19,15 @@ pub(super) fn checks(policy: &Arc<Policy>, classes: &[SizeClass]) -> Vec<Check> 
 
     let enforced = enforcement(policy.mode(), &default, &rules);
     match general_exemption(policy, classes).filter(|_| enforced.status != Status::Fail) {
+        Some(rule) if policy.warning_rules().any(|it| *it == rule) => {
+            vec![CheckTopic::Limits.fail(
+                format!(
+                    "{} lifts the limit for everybody",
+                    without_signatures(&rule)
+                ),
+                "Remove that rule, or narrow it to the clients that are trying a limit.",
+            )]
+        }
         Some(rule) => vec![CheckTopic::Limits.fail(
             format!(
                 "{} lifts the limit for everybody",
@@ -26,7 +35,11 @@ pub(super) fn checks(policy: &Arc<Policy>, classes: &[SizeClass]) -> Vec<Check> 
             ),
             "Give that rule a size, or narrow it to the clients that need it.",
         )],
-        None => [enforced].into_iter().chain(exemptions(rules)).collect(),
+        None => [enforced]
+            .into_iter()
+            .chain(exemptions(rules))
+            .chain(warnings(policy))
+            .collect(),
     }
 }
 
@@ -52,7 +65,13 @@ fn general_exemption(policy: &Arc<Policy>, classes: &[SizeClass]) -> Option<Rule
                 client: has_id.then_some(name),
             };
 
-            let limits = policy.identify(&who, syntax);
+            let names = ClientNames::new(who, None, syntax);
+            let limits = policy.limits(&names);
+            if let Some(rule) = policy.warning_for(&names, &limits) {
+                rules.insert(rule.clone());
+                continue;
+            }
+
             let limit = limits.limit(Direction::ToBroker, address.as_bytes());
             if limit.size.0 > 0 || limit == policy.default_limit(Direction::ToBroker) {
                 return None;
@@ -106,6 +125,16 @@ fn exemptions(mut rules: Vec<RuleUsage<'_>>) -> Option<Check> {
         all => format!("{all} rules permit any size, such as {first}"),
     }))
 }
+
+/// A note for each of the first rules of `warn`.
+fn warnings(policy: &Policy) -> impl Iterator<Item = Check> {
+    policy.warning_rules().take(MAX_WARNINGS).map(|rule| {
+        let rule = without_signatures(rule);
+        CheckTopic::Limits.note(format!("{rule} forwards messages over their limit"))
+    })
+}
+
+const MAX_WARNINGS: usize = 8;
 /// Two made-up senders that have nothing in common. They are only compared with the rules.
 const STRANGERS: [[&str; 4]; 2] = [
     ["qzx", "qzx/w", "192.0.2.1", "2001:db8::1"],

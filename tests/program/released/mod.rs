@@ -131,6 +131,16 @@ fn a_limits_file_of_version_7_keeps_its_spellings() {
 }
 
 #[test]
+fn a_limits_file_of_version_9_keeps_its_modes() {
+    let file = format!("--limits-file={FOLDER}/limits/version-9");
+    let words = ["explain", &file, "vhost:shop,client:meter7"];
+    let text = crate::snapshot::printed(std::path::Path::new("."), &words);
+    for mode in ["over the rate: refuse", "over the limit: warn"] {
+        assert!(text.contains(mode), "{text}");
+    }
+}
+
+#[test]
 fn a_limits_file_of_version_8_advertises_its_limit_in_mqtt() {
     let file = format!("{FOLDER}/limits/version-8");
     // `Conversation::start` would add --no-advertise.

@@ -32,7 +32,9 @@ impl Connection {
         recorder: &mut Recorder<'_>,
     ) -> bool {
         let (direction, method) = match (from, common.method) {
-            (Side::Client, CommonMethod::Publish(publish)) if properties_fit(common.properties) => {
+            (Side::Client, CommonMethod::Publish(publish))
+                if properties_fit(common.properties) && !self.guard.has_refusing_rate(from) =>
+            {
                 (Direction::ToBroker, ContentMethod::Publish(publish))
             }
             (Side::Broker, CommonMethod::Deliver(deliver)) if !self.skips_jobs => {
@@ -296,6 +298,7 @@ impl Connection {
         let (from, header) = (incoming.from, &incoming.header);
         let by_body = body_size(&self.guard, incoming.size, incoming.body_size);
         self.guard.options().amqp_size == AmqpSize::Message
+            && !excess.is_by_rate()
             && excess.limit.allows(by_body)
             && !self.exceeds_frame_max(from, header)
             && header.frame_len() <= self.max_header_len(from, header)
@@ -389,7 +392,15 @@ impl Connection {
             size,
             &mut self.address,
         );
-        let excess = Excess::of(verdict, size);
+        let mut excess = Excess::of(verdict, size);
+        let has_rate = self.guard.has_refusing_rate(from);
+        let len = incoming
+            .body_size
+            .saturating_add(incoming.header.frame_len() as u64);
+        if has_rate {
+            excess = self.guard.judge_by_rate(excess, size, len, recorder);
+        }
+        let is_charged = has_rate && excess.as_ref().is_none_or(Excess::is_charged);
         let uncounted = excess.is_none().then_some(size);
 
         match excess {
@@ -414,6 +425,10 @@ impl Connection {
             }
         }
 
+        // A report may need more bytes, and the message is then judged again. So it is charged only now.
+        if is_charged {
+            recorder.charge_rates(1, len);
+        }
         let follows_consumers = self.follows_consumers();
         if let Some(state) = self.channels.get_mut(incoming.channel) {
             if state.record_forwarded(&method, follows_consumers) {

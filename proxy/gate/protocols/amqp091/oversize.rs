@@ -1,7 +1,7 @@
 //! Refuses messages over their limit.
 
 use parsers::amqp091::{Channel, MethodId, Reject, encode, message_ids};
-use policy::{Action, OnOversize};
+use policy::{Action, Mode, OnOversize};
 
 use super::Halt;
 use super::channel::{ChannelMode, ChannelState, Fate, Nack, Refused, RefusedDelivery, Replies};
@@ -10,7 +10,8 @@ use super::incoming::{ContentMethod, IncomingContent};
 use super::returned::{Returned, marked_size};
 use super::texts::{CloseReason, NOT_ALLOWED, single, text};
 use crate::contract::{
-    Escalation, Hints, MissedAnswer, Recorder, Refusal, RefusedIds, Remedy, Side,
+    Escalation, Hints, MissedAnswer, Recorder, Refusal, RefusalReason, RefusedIds, Remedy, Retry,
+    Side,
 };
 use crate::guard::{Circumstances, Excess};
 use crate::quirks::libraries::{NackHandling, awaits_reply};
@@ -40,10 +41,16 @@ impl Connection {
                 incoming
                     .method
                     .address_and_limit(limits, &state.consumers, &mut self.address);
-            let excess = Excess {
-                verdict: self.guard.verdict_on_excess(),
-                size,
-                limit: limit.clone(),
+            let excess = match &self.guard.refusing_rate {
+                Some(rate) if limit.allows(size) || limits.mode() == Mode::DryRun => {
+                    Excess::of_rate(Mode::Enforce, size, rate.clone(), Retry::Late)
+                }
+                _ => Excess {
+                    reason: RefusalReason::Size,
+                    verdict: self.guard.verdict_on_excess(),
+                    size,
+                    limit: limit.clone(),
+                },
             };
             // The log names `exchange/key`, without the slash that precedes the queue of a delivery.
             self.address.pop();
@@ -60,14 +67,14 @@ impl Connection {
         remedy: Option<Remedy>,
         recorder: &mut Recorder<'_>,
     ) -> Result<Fate, Halt> {
-        let action = self.action(incoming, remedy);
+        let action = self.action(incoming, excess, remedy);
         let properties = match action {
             Action::Reject => self.properties(incoming)?,
             _ => NONE,
         };
         self.report(incoming, excess, remedy, recorder)?;
 
-        let text = text(excess.size, &excess.limit);
+        let text = text(excess);
         let close_text = || format!("PRECONDITION_FAILED - {text}");
         let MethodId { class, method: id } = MethodId::BASIC_PUBLISH;
         let why = || Refused {
@@ -98,7 +105,7 @@ impl Connection {
                 // Some clients never read a return. Their permitted messages must not wait for that.
                 let owed = &self.sides.client.stream;
                 let is_omitted = owed.is_stalled && owed.to_send.len() > MAX_TO_SEND;
-                if let Some(number) = self.count_nack(incoming) {
+                if let Some(number) = self.count_nack(incoming, excess) {
                     // There is no basic.return, because aio-pika takes a returned message for a delivered one.
                     replies.nack = Some(Nack { number, why: why() });
                 } else if !is_omitted {
@@ -158,14 +165,14 @@ impl Connection {
         recorder: &mut Recorder<'_>,
     ) -> Result<(), Halt> {
         // This comes first, because it may need more bytes.
-        let ids = match incoming.header.frame_len() <= self.guard.max_control_size() {
-            true => RefusedIds::of(message_ids(incoming.properties()?)),
-            false => RefusedIds::default(),
-        };
+        let is_read = incoming.header.frame_len() <= self.guard.max_control_size();
+        let properties = is_read.then(|| incoming.properties()).transpose()?;
+        let ids = properties.map_or_default(|it| RefusedIds::of(message_ids(it)));
 
-        let action = self.action(incoming, remedy);
+        let action = self.action(incoming, excess, remedy);
         let mut hints = Hints {
             remedy,
+            has_copies: !excess.is_denied() && incoming.method.has_copies(properties),
             ..Hints::default()
         };
 
@@ -188,7 +195,7 @@ impl Connection {
                 hints.missed_answer = Some(MissedAnswer::Omitted);
             }
             hints.escalation = match (action, incoming.method, &state.mode) {
-                (Action::Detach, ..) => self.escalation(incoming, state),
+                (Action::Detach, ..) => self.escalation(incoming, excess, state),
                 (Action::Reject, ContentMethod::Deliver(_), ChannelMode::Tx(_)) => {
                     self.escalation_of_uncommitted_reject()
                 }
@@ -204,8 +211,8 @@ impl Connection {
     }
 
     /// Counts a refused publish, and returns the number for its nack. `None` if its channel has no confirms.
-    fn count_nack(&mut self, incoming: &IncomingContent<'_>) -> Option<u64> {
-        if let Some(attempt) = self.attempt(incoming) {
+    fn count_nack(&mut self, incoming: &IncomingContent<'_>, excess: &Excess) -> Option<u64> {
+        if let Some(attempt) = self.attempt(incoming, excess) {
             self.guard.settings().amqp091.note(attempt);
             self.streak = self.streak.with(attempt);
         }
@@ -218,7 +225,12 @@ impl Connection {
 
     /// The details of a refused publish on a channel with confirms. Its publisher may send it again in
     /// an endless loop.
-    fn attempt(&self, incoming: &IncomingContent<'_>) -> Option<Attempt<'_>> {
+    fn attempt(&self, incoming: &IncomingContent<'_>, excess: &Excess) -> Option<Attempt<'_>> {
+        // Such a resend soon passes. Closing the channel would cost the later messages within the rate.
+        if excess.reason == RefusalReason::Rate(Retry::Soon) {
+            return None;
+        }
+
         let state = self.channels.get(incoming.channel)?;
         let ChannelMode::Confirm(confirms) = &state.mode else {
             return None;
@@ -251,8 +263,8 @@ impl Connection {
         incoming.properties()
     }
 
-    fn loops(&self, incoming: &IncomingContent<'_>) -> bool {
-        let attempt = self.attempt(incoming);
+    fn loops(&self, incoming: &IncomingContent<'_>, excess: &Excess) -> bool {
+        let attempt = self.attempt(incoming, excess);
         attempt.is_some_and(|attempt| {
             self.streak.is_loop(attempt) || self.guard.settings().amqp091.is_loop(attempt)
         })
@@ -262,12 +274,13 @@ impl Connection {
     fn escalation(
         &self,
         incoming: &IncomingContent<'_>,
+        excess: &Excess,
         state: &ChannelState,
     ) -> Option<Escalation> {
         let is_plain = matches!(state.mode, ChannelMode::Plain);
         let publish = Circumstances {
             is_in_transaction: matches!(state.mode, ChannelMode::Tx(_)),
-            is_in_loop: self.loops(incoming),
+            is_in_loop: self.loops(incoming, excess),
             has_job_at_stake: is_plain && !state.jobs.is_empty(),
             would_be_nacked: matches!(state.mode, ChannelMode::Confirm(_)),
             // The size is known before the first byte of the body.
@@ -296,7 +309,12 @@ impl Connection {
     }
 
     /// The action on a message over its limit.
-    fn action(&self, incoming: &IncomingContent<'_>, remedy: Option<Remedy>) -> Action {
+    fn action(
+        &self,
+        incoming: &IncomingContent<'_>,
+        excess: &Excess,
+        remedy: Option<Remedy>,
+    ) -> Action {
         let Some(state) = self.channels.get(incoming.channel) else {
             return Action::Drop;
         };
@@ -309,7 +327,9 @@ impl Connection {
             _ if !state.close_state.is_open() => Action::Drop,
             OnOversize::Detach => Action::Detach,
             // In this protocol, every kind of escalation closes the channel.
-            _ if incoming.from == Side::Client && self.escalation(incoming, state).is_some() => {
+            _ if incoming.from == Side::Client
+                && self.escalation(incoming, excess, state).is_some() =>
+            {
                 Action::Detach
             }
             // The client would publish a second return again too.

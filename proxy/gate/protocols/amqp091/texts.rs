@@ -1,15 +1,18 @@
 //! The texts of refusals, and the closes that sizegate sends.
 
 use parsers::amqp091::{Ack, Close, Version, encode};
-use policy::Limit;
 
 use crate::contract::Side;
+use crate::guard::Excess;
 use crate::text::cut;
 
-/// The reason for a refusal in RabbitMQ's wording, with the rule that set the limit.
-pub(super) fn text(size: u64, limit: &Limit) -> String {
+/// The reason for a refusal, with its rule. For a size, it has RabbitMQ's wording.
+pub(super) fn text(excess: &Excess) -> String {
+    if excess.is_by_rate() {
+        return excess.text();
+    }
     // Even with the longest numbers, the text fits a short string.
-    let (most, rule) = (limit.size, cut(&limit.rule, 128));
+    let (size, most, rule) = (excess.size, excess.limit.size, cut(&excess.limit.rule, 128));
     format!("message size {size} is larger than configured max size {most}, set by {rule}")
 }
 

@@ -1,7 +1,7 @@
 //! One delivery: its size, and what happens to its frames.
 
 use parsers::Parsed;
-use parsers::amqp10::{Edit, Transfer, ends_addresses};
+use parsers::amqp10::{Edit, Transfer, condition, ends_addresses};
 use policy::{Action, Limit, OnOversize};
 
 use super::Halt;
@@ -9,9 +9,9 @@ use super::answer::RefusalOutcome;
 use super::head::Announced;
 use super::incoming::{IncomingTransfer, txn_id};
 use super::presettled::{How, RESTORED, Rewrite};
-use super::refuse::{Cause, OwnFrame, OwnOutcome, close_for};
+use super::refuse::{Cause, OwnFrame, OwnOutcome, close, close_for};
 use super::reports::Precision;
-use crate::contract::{Escalation, Meter, Side};
+use crate::contract::{Escalation, Meter, Recorder, RefusalReason, Side};
 use crate::guard::{Circumstances, Excess, Guard};
 use crate::walk::{LastFrame, Unfinished};
 
@@ -39,6 +39,7 @@ pub(super) struct Delivery {
     txn_id: Option<Box<[u8]>>,
     /// The limit that applies to it; none on a link without limits.
     limit: Option<Limit>,
+    rate: RateVerdict,
     /// The action, once it is over its limit. A dry run only reports it.
     action: Option<Action>,
     /// The change to make to it.
@@ -51,6 +52,16 @@ pub(super) struct Delivery {
     is_refused: bool,
     /// Its outcome if it is refused.
     answer: RefusalOutcome,
+}
+
+/// What the sender's refusing rates have made of a delivery, at its first frame.
+#[derive(Debug, Default)]
+enum RateVerdict {
+    #[default]
+    Unjudged,
+    /// Its frames are charged as they pass, also if it outgrows the allowance. Refusing it then would cost its link.
+    Within,
+    Beyond(Box<Excess>),
 }
 
 /// Whether the sender of a delivery has deliveries of the same session to settle.
@@ -94,7 +105,40 @@ impl Delivery {
     /// Whether it is over its limit, or may turn out to be in a later frame than this first one.
     #[inline]
     pub(super) fn may_exceed(&self, first: &IncomingTransfer<'_>) -> bool {
-        self.limit.is_some() && (!first.is_last() || self.exceeds_with(first.counted_len() as u64))
+        let may_exceed = || !first.is_last() || self.exceeds_with(first.counted_len() as u64);
+        self.limit.is_some() && (may_exceed() || self.is_over_rate())
+    }
+
+    /// Judges it by the sender's rates, with the size that its first frame shows.
+    #[cold]
+    pub(super) fn judge_by_rate(&mut self, size: u64, guard: &Guard, recorder: &Recorder<'_>) {
+        let by_size = (guard.limits().zip(self.limit.as_ref()))
+            .and_then(|(limits, limit)| Excess::of(limits.weigh(limit, size), size));
+        self.rate = match guard.judge_by_rate(by_size, size, size, recorder) {
+            Some(excess) if excess.is_by_rate() => RateVerdict::Beyond(Box::new(excess)),
+            _ => RateVerdict::Within,
+        };
+    }
+
+    #[inline]
+    pub(super) fn is_over_rate(&self) -> bool {
+        matches!(self.rate, RateVerdict::Beyond(_))
+    }
+
+    /// Charges the sender's rates for the frame that is about to pass.
+    #[inline]
+    pub(super) fn charge(&self, recorder: &mut Recorder<'_>) {
+        if let RateVerdict::Within = self.rate {
+            recorder.charge_rates(self.received_id.is_none().into(), self.latest.into());
+        }
+    }
+
+    /// Its excess, if a rate refuses it.
+    fn refusal_by_rate(&self) -> Option<&Excess> {
+        match &self.rate {
+            RateVerdict::Beyond(excess) if excess.is_denied() => Some(excess),
+            _ => None,
+        }
     }
 
     /// Whether it would be over its limit at this size.
@@ -128,6 +172,10 @@ impl Delivery {
 
     /// The reason for its refusal after this frame, if it is over its limit.
     pub(super) fn cause(&self, transfer: &Transfer<'_>) -> Option<Cause> {
+        if let Some(excess) = self.refusal_by_rate() {
+            return Some(Cause::over_rate(excess));
+        }
+
         let precision = match self.announced {
             _ if !transfer.more => Precision::Exact,
             Announced::Whole(size) if self.bytes < size => Precision::Exact,
@@ -185,7 +233,16 @@ impl Delivery {
         sender: Side,
         jobs: HeldJobs,
     ) -> Option<(Excess, Action)> {
-        let limit = self.exceeded().filter(|_| self.action.is_none())?.clone();
+        let excess = match &self.rate {
+            _ if self.action.is_some() => return None,
+            RateVerdict::Beyond(excess) => Excess::clone(excess),
+            RateVerdict::Unjudged | RateVerdict::Within => Excess {
+                limit: self.exceeded()?.clone(),
+                reason: RefusalReason::Size,
+                verdict: guard.verdict_on_excess(),
+                size: self.size(),
+            },
+        };
         let action = match (guard.on_oversize(), self.escalation(guard, sender, jobs)) {
             (OnOversize::Close, _) => Action::Close,
             (OnOversize::Detach, _) => Action::Detach,
@@ -197,11 +254,6 @@ impl Delivery {
         };
 
         self.action = Some(action);
-        let excess = Excess {
-            verdict: guard.verdict_on_excess(),
-            size: self.size(),
-            limit,
-        };
         // In a dry run the rest of the message is forwarded.
         self.limit.take_if(|_| !excess.is_denied());
         Some((excess, action))
@@ -238,6 +290,9 @@ impl Delivery {
 
     /// The reason for its refusal, after its last frame.
     pub(super) fn final_cause(&self) -> Option<Cause> {
+        if let Some(excess) = self.refusal_by_rate() {
+            return Some(Cause::over_rate(excess));
+        }
         let limit = self.limit.as_ref().filter(|_| self.is_refused)?;
         let size = self.size_so_far();
         Some(Cause::too_large(size, Precision::Exact, limit))
@@ -275,7 +330,10 @@ impl Delivery {
 
     /// The close for the client, if the delivery is over its limit.
     pub(super) fn close(&self) -> Option<Vec<u8>> {
-        Some(close_for(self.size(), self.exceeded()?))
+        Some(match self.refusal_by_rate() {
+            Some(excess) => close(condition::CONNECTION_FORCED, &excess.text(), &[]),
+            None => close_for(self.size(), self.exceeded()?),
+        })
     }
 
     /// Changes a commit into a rollback. Returns the outcome for the client.

@@ -11,7 +11,7 @@ use policy::Limit;
 
 use super::reports::Precision;
 use super::translate::IdRun;
-use crate::guard::size_exceeded;
+use crate::guard::{Excess, size_exceeded};
 use crate::text::cut;
 
 /// A frame that sizegate sends on a session.
@@ -130,6 +130,14 @@ impl Cause {
         Self {
             condition: condition::MESSAGE_SIZE_EXCEEDED,
             text: text.into(),
+        }
+    }
+
+    /// A message beyond a rate.
+    pub(super) fn over_rate(excess: &Excess) -> Self {
+        Self {
+            condition: condition::RESOURCE_LIMIT_EXCEEDED,
+            text: excess.text().into(),
         }
     }
 

@@ -9,7 +9,9 @@ use std::time::{Duration, Instant};
 use policy::{Action, OnOversize};
 
 use super::store::LinkId;
-use crate::contract::{Direction, Escalation, Hints, MissedAnswer, Recorder, Refusal, Remedy};
+use crate::contract::{
+    Direction, Escalation, Hints, MissedAnswer, Recorder, Refusal, RefusalReason, Remedy,
+};
 use crate::guard::Guard;
 use crate::timer::Timer;
 
@@ -107,7 +109,7 @@ fn hints(refusal: &Refusal, known: Hints, precision: Precision, guard: &Guard) -
     if refusal.direction == Direction::ToBroker {
         let address = refusal.address.as_deref().unwrap_or_default();
         if guard.broker.is_mirror(address) {
-            hints.remedy = Some(Remedy::ExemptMirror);
+            hints.remedy = (refusal.reason == RefusalReason::Size).then_some(Remedy::ExemptMirror);
         } else if refusal.action == Action::Drop {
             hints.missed_answer = Some(MissedAnswer::Settled);
         }

@@ -176,7 +176,7 @@ impl<'a> Measured<'a> {
 /// Whether the topic behind an alias counts towards the size, because there is a limit, now or after a reload.
 #[inline]
 pub(super) fn counts_topics(guard: &Guard, from: Side) -> bool {
-    guard.settings().may_change || guard.has_limit(from)
+    guard.settings().may_change || guard.has_limit(from) || guard.has_refusing_rate(from)
 }
 
 /// Finds the topic of a PUBLISH, which may stand behind an alias.

@@ -84,6 +84,10 @@ impl Connection {
             return 0;
         };
 
+        if self.guard.has_refusing_rate(from) {
+            return 0;
+        }
+
         let direction = from.direction();
         let counts = self.guard.settings().mqtt.message_size;
         // A larger message is judged or observed by its topic.

@@ -11,6 +11,7 @@ use std::num::NonZeroU16;
 use parsers::mqtt::{Publish, QoS, publish_head};
 use policy::{Action, OnOversize, Verdict};
 
+use super::codes::{PACKET_TOO_LARGE, QUOTA_EXCEEDED};
 use super::connection::Connection;
 use super::measure::{AliasUse, Measured, PublishHead, counts_topics};
 use super::peer::{Fate, LongProperties, PacketRest};
@@ -55,6 +56,12 @@ impl Connection {
         // Before the broker has accepted the client, only a few bytes may pass. The packet may then be read again, so
         // nothing is counted before this line.
         self.guard.admit(from, len)?;
+        if self.guard.has_refusing_rate(from) {
+            if recorder.exceeded_rate(len as u64).is_some() {
+                return self.judge_with_properties(head, recorder);
+            }
+            recorder.charge_rates(1, len as u64);
+        }
         if recorder.wants(direction, size) {
             self.report_allowed(from, publish.topic, size, recorder);
         }
@@ -81,8 +88,18 @@ impl Connection {
         recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         let measured = Measured::of(head, self.sides.of(head.from), &self.guard)?;
-        let excess =
+        let mut excess =
             (self.client.as_ref()).and_then(|client| measured.excess(head, client, &self.guard));
+        let has_rate = self.guard.has_refusing_rate(head.from);
+        let len = head.header.packet_len() as u64;
+        if has_rate && !excess.as_ref().is_some_and(|(it, _)| it.is_denied()) {
+            let by_size = excess.map(|(excess, _)| excess);
+            let judged = self
+                .guard
+                .judge_by_rate(by_size, measured.size, len, recorder);
+            excess = judged.zip(Some(self.guard.on_oversize()));
+        }
+
         // A refused packet never reaches the broker, so it need not wait for the broker to accept the client.
         if !excess
             .as_ref()
@@ -91,6 +108,9 @@ impl Connection {
             self.guard.admit(head.from, measured.len)?;
         }
 
+        if has_rate && excess.as_ref().is_none_or(|(it, _)| it.is_charged()) {
+            recorder.charge_rates(1, len);
+        }
         self.report(head, &measured, excess.as_ref(), recorder);
         let Measured { size, alias, .. } = measured;
         let fate = match excess {
@@ -105,7 +125,11 @@ impl Connection {
             Some((excess, OnOversize::Detach | OnOversize::Close)) => {
                 // This packet is logged as refused, so its rest is no loss.
                 self.sides.of_mut(head.from).ends_with_refusal = true;
-                return Err(self.too_large(head.from, excess.text()));
+                let code = match excess.is_by_rate() {
+                    true => QUOTA_EXCEEDED,
+                    false => PACKET_TOO_LARGE,
+                };
+                return Err(self.end_for_refusal(head.from, code, excess.text()));
             }
         };
 

@@ -113,10 +113,11 @@ fn remedy(winner: &dyn AnyRule) -> String {
 }
 
 /// Each flag for rules, and the flag for its default.
-const DEFAULTS: [(&str, &str); 5] = [
+const DEFAULTS: [(&str, &str); 6] = [
     ("--limit", "--max-message-size"),
     ("--receive-limit", "--max-receive-size"),
     ("--rate", "--rate"),
     ("--connections", "--connections"),
     ("--on-oversize-for", "--on-oversize"),
+    ("--on-excess", "--on-excess"),
 ];

@@ -12,8 +12,8 @@ use crate::pattern::AddressMap;
 use crate::pattern::Fit;
 use crate::rules::rule::{AnyRule, address_of};
 use crate::{
-    AddressPattern, AddressSyntax, Direction, Identity, Limit, OnOversize, Policy, PolicySpec,
-    Quota, QuotaKind, Selector,
+    AddressPattern, AddressSyntax, ClientAction, Direction, Identity, Limit, OnExcess, Policy,
+    PolicySpec, Quota, QuotaKind, Selector,
 };
 
 /// A message whose limit is to be explained.
@@ -212,18 +212,28 @@ pub fn explain_quotas<'a>(
     choices.collect()
 }
 
-/// Explains the action, if there are rules for it.
+/// Explains the action on an oversized message, if there are rules for it.
 pub fn explain_action<'a>(
+    policy: &'a Arc<Policy>,
+    question: &Question<'_>,
+) -> Option<Choice<'a, ClientRule<ClientAction>>> {
+    let rules = policy.actions.as_ref()?;
+    let names = ClientNames::new(question.who, question.known_as, question.syntax);
+    let warning = policy.warning_rule(&names, &policy.limits(&names));
+    let chosen = warning.or_else(|| policy.refusing_rule(&names));
+    let own = policy.reading(&question.who, question.syntax);
+    Some(choice(rules, chosen, own, question))
+}
+
+/// Explains the action on a message beyond a rate, if `--on-excess` is set.
+pub fn explain_excess<'a>(
     policy: &'a Policy,
     question: &Question<'_>,
-) -> Option<Choice<'a, ClientRule<OnOversize>>> {
-    let chosen = policy.action_rule(&ClientNames {
-        own: question.who,
-        others: Vec::from_iter(question.known_as),
-        syntax: question.syntax,
-    });
+) -> Option<Choice<'a, ClientRule<OnExcess>>> {
+    let names = ClientNames::new(question.who, question.known_as, question.syntax);
     let own = policy.reading(&question.who, question.syntax);
-    Some(choice(policy.actions.as_ref()?, chosen, own, question))
+    let chosen = policy.excess_rule(&names);
+    Some(choice(policy.on_excess.as_ref()?, chosen, own, question))
 }
 
 fn choice<'a, R: AnyRule>(

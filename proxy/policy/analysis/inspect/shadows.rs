@@ -108,6 +108,9 @@ pub fn shadowed_rules<'a>(
     if let Some(set) = &policy.actions {
         found.extend(described(set, set.values(), syntaxes).map(|(_, it)| it));
     }
+    if let Some(set) = &policy.on_excess {
+        found.extend(described(set, set.values(), syntaxes).map(|(_, it)| it));
+    }
     if let Some(set) = &policy.unadvertised {
         found.extend(described(set, set.values(), syntaxes).map(|(_, it)| it));
     }

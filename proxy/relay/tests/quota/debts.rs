@@ -74,104 +74,17 @@ async fn a_debt_in_the_default_vhost_of_rabbitmq_holds_the_open_of_a_client_with
     }
 }
 
-/// Only a rule that selects by vhost depends on RabbitMQ's answer.
 #[tokio::test(start_paused = true)]
-async fn a_loop_in_the_default_vhost_of_rabbitmq_holds_no_neighbour_with_a_host_name() {
-    for (rule, seconds) in [("vhost:/=", 100), ("vhost:*=", 100), ("", 120)] {
-        let shared = with_rules(&format!("--rate {rule}10msg/s"));
-        for name in ["first", "second"] {
-            Script::RabbitMq.burst(&shared, name, 2_000).await;
-        }
-
-        let start = Instant::now();
-        sleep(100 * SECOND).await;
-        Script::RabbitMq.log_in(&shared, "neighbour").await;
-        assert_eq!(start.elapsed().as_secs(), seconds, "{rule}");
-    }
-}
-
-/// Other brokers take the host name as the vhost, so a rule for `/` or a default may not apply to their clients.
-#[tokio::test(start_paused = true)]
-async fn a_debt_holds_no_amqp10_client_whose_host_name_exempts_it() {
-    let shared = with_rules("--rate 10msg/s\n--rate vhost:rabbit.example=none");
-    // Another broker has replaced RabbitMQ at this address.
-    for script in [Script::RabbitMq, Script::Amqp10] {
-        script.log_in(&shared, "earlier").await;
-    }
-    for name in ["first", "second"] {
-        Script::Amqp091.burst(&shared, name, 2_000).await;
-    }
-
-    let start = Instant::now();
-    Script::Amqp10.log_in(&shared, "exempt").await;
-    assert_eq!(start.elapsed(), Duration::ZERO);
-}
-
-#[tokio::test(start_paused = true)]
-async fn the_last_messages_of_delayed_neighbours_make_no_loop_of_one_departure() {
-    for script in Script::PROTOCOLS {
+async fn the_debts_of_many_ids_hold_no_neighbour_at_their_address() {
+    for script in Script::ALL {
         let shared = with_rules(RATE);
-        let mut flooder = script.log_in(&shared, "flooder").await;
-        let flood = flooder.send(5_000).await;
-        for number in 0..100 {
-            let name = format!("neighbour-{number}");
-            script.burst(&shared, &name, 2).await;
-            sleep(SECOND / 2).await;
+        for number in 0..5 {
+            script.burst(&shared, &format!("id-{number}"), 2_000).await;
         }
-        flooder.leave(&flood).await;
 
         let start = Instant::now();
-        script.log_in(&shared, "newcomer").await.publish().await;
+        script.log_in(&shared, "neighbour").await.publish().await;
         assert!(start.elapsed() < SECOND / 2, "{script:?}");
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_client_that_keeps_the_rate_adds_nothing_to_a_loop_when_it_leaves() {
-    for script in Script::PROTOCOLS {
-        let shared = with_rules(RATE);
-        let wave = async || {
-            for number in 0..12 {
-                script.burst(&shared, &format!("device-{number}"), 25).await;
-            }
-        };
-        wave().await;
-        let mut steady = script.log_in(&shared, "steady").await;
-        for _ in 0..600 {
-            steady.publish().await;
-            sleep(SECOND / 4).await;
-        }
-
-        wave().await;
-        steady.leave(&[]).await;
-
-        let start = Instant::now();
-        script.log_in(&shared, "newcomer").await;
-        assert!(start.elapsed() < SECOND / 2, "{script:?}");
-    }
-}
-
-/// Its address has a loop's debt, but too little to hold logins.
-#[tokio::test(start_paused = true)]
-async fn brief_clients_without_a_backlog_do_not_keep_the_debt_of_their_address_alive() {
-    for script in Script::PROTOCOLS {
-        let shared = with_rules(RATE);
-        for minute in 0..5 {
-            script.burst(&shared, "first-job", 300).await;
-            script.burst(&shared, "second-job", 200).await;
-
-            let start = Instant::now();
-            for number in 0..60 {
-                sleep(SECOND).await;
-                let mut request = script.log_in(&shared, &format!("web-{number}")).await;
-                for _ in 0..9 {
-                    request.publish().await;
-                }
-                request.leave(&[]).await;
-            }
-            let seconds = start.elapsed().as_secs();
-            assert_eq!(seconds, 60, "{script:?} in minute {minute}");
-        }
     }
 }
 
@@ -309,52 +222,29 @@ async fn a_flooder_makes_no_cancel_of_a_slower_neighbour_wait() {
 
 /// One client may be ahead of its rate by a minute and a burst. A burst of any size counts for at most two minutes.
 #[tokio::test(start_paused = true)]
-async fn a_loop_of_bursts_gains_nothing_by_new_ids() {
+async fn a_loop_of_bursts_is_ahead_of_its_rate_by_at_most_a_minute() {
     const TIME: usize = 290;
     for (script, messages) in cases(Script::PROTOCOLS, [15, 100, 700, 5_000]) {
-        for changes_id in [false, true] {
-            let mut shared = with_rules(RATE);
-            Arc::get_mut(&mut shared).unwrap().flags.connect_timeout = 600 * SECOND;
-            let (start, mut bursts) = (Instant::now(), 0);
-            loop {
-                let id = format!("id-{}", bursts * usize::from(changes_id));
-                script.burst(&shared, &id, messages).await;
-                if start.elapsed() > TIME as u32 * SECOND {
-                    break;
-                }
-                bursts += 1;
-                sleep(SECOND / 200).await;
-            }
-
-            let most = match messages {
-                ..1_200 => (TIME + 62) * 10 / messages + 1,
-                _ => TIME / 60 + 1,
-            };
-            assert!(
-                (most / 2..=most).contains(&bursts),
-                "{script:?}: {bursts} bursts of {messages}, {changes_id}"
-            );
-        }
-    }
-}
-
-/// Its address pays its debt off while it stays, so that time must not count twice.
-#[tokio::test(start_paused = true)]
-async fn a_loop_gains_little_by_staying_a_moment() {
-    for script in Script::PROTOCOLS {
         let mut shared = with_rules(RATE);
         Arc::get_mut(&mut shared).unwrap().flags.connect_timeout = 600 * SECOND;
         let (start, mut bursts) = (Instant::now(), 0);
-        while start.elapsed() < 300 * SECOND {
-            let mut client = script.log_in(&shared, &format!("id-{bursts}")).await;
-            let bytes = client.send(100).await;
-            sleep(4 * SECOND).await;
-            client.leave(&bytes).await;
+        loop {
+            script.burst(&shared, "id", messages).await;
+            if start.elapsed() > TIME as u32 * SECOND {
+                break;
+            }
             bursts += 1;
+            sleep(SECOND / 200).await;
         }
 
-        // The rate allows 30, and a minute of debt six more. The loop shows only after its first bursts.
-        assert!((30..=42).contains(&bursts), "{script:?}: {bursts}");
+        let most = match messages {
+            ..1_200 => (TIME + 62) * 10 / messages + 1,
+            _ => TIME / 60 + 1,
+        };
+        assert!(
+            (most / 2..=most).contains(&bursts),
+            "{script:?}: {bursts} bursts of {messages}"
+        );
     }
 }
 

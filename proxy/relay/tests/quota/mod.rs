@@ -2,3 +2,4 @@
 
 mod debts;
 pub(super) mod rates;
+mod refusing;

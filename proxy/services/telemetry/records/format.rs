@@ -41,7 +41,11 @@ pub(crate) struct RecordContext {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) library: Option<String>,
     pub(crate) direction: String,
-    pub(crate) limit: u64,
+    /// `rate` for a message beyond a rate. Such a record has no `limit` and no `size`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) reason: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) limit: Option<u64>,
     pub(crate) rule: String,
     pub(crate) action: String,
     pub(crate) verdict: String,
@@ -57,7 +61,8 @@ pub(crate) struct RecordedMessage {
     pub(crate) message_id: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) correlation_id: Option<String>,
-    pub(crate) size: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) size: Option<u64>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) size_is_lower_bound: bool,
 }

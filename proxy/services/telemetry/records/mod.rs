@@ -227,15 +227,19 @@ impl Pile for ClientRecords {
 
 impl ClientRecords {
     fn add(&mut self, number: u64, mut record: Record) {
-        if let Some((_, last)) = self.records.back_mut()
-            && last.context == record.context
-        {
-            if last.message == record.message
-                && last.timestamp.second() == record.timestamp.second()
-            {
-                Arc::make_mut(last).messages = last.messages.saturating_add(record.messages);
+        let second = record.timestamp.second();
+        let latest = self.records.iter_mut().rev().take(MAX_ALTERNATING);
+        for (_, earlier) in latest.take_while(|(_, it)| it.timestamp.second() == second) {
+            if earlier.message == record.message && earlier.context == record.context {
+                Arc::make_mut(earlier).messages = earlier.messages.saturating_add(record.messages);
                 return;
             }
+        }
+        if let Some((_, last)) = self
+            .records
+            .back()
+            .filter(|(_, it)| it.context == record.context)
+        {
             record.context = Arc::clone(&last.context);
         }
 
@@ -259,6 +263,8 @@ fn weight(record: &Record) -> usize {
     record.text_len().max(MIN_WEIGHT)
 }
 
+/// The latest records of a client that are searched for an equal one.
+const MAX_ALTERNATING: usize = 16;
 const MAX_RECORDS: usize = 10_000;
 /// Enough for usual names, two UUIDs and a hint.
 const MIN_WEIGHT: usize = 512;

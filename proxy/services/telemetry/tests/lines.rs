@@ -69,6 +69,7 @@ pub(super) fn fields<'a>(client: &'a str) -> ConnectionFields<'a> {
 
 pub(super) fn refusal(topic: &str) -> Refusal {
     Refusal {
+        reason: gate::RefusalReason::Size,
         direction: Direction::ToBroker,
         verdict: VerdictKind::Denied,
         action: Action::Reject,
@@ -351,6 +352,7 @@ async fn the_readme_lists_every_field() {
     };
     let log = written(LogFormat::Text, Level::INFO, || {
         let remarks = crate::services::telemetry::RefusalRemarks {
+            repeats: 0,
             is_lower_bound: true,
             library: Some("l".to_owned()),
             hint: Some("h".to_owned()),

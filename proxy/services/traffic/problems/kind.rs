@@ -67,6 +67,10 @@ pub(crate) enum ProblemKind {
     /// All clients under a default rate or connection limit come from one IP address.
     #[strum(to_string = "clients share one address")]
     OneAddress,
+    #[strum(to_string = "messages refused by rate")]
+    RateRefused,
+    #[strum(to_string = "messages would be refused by rate")]
+    RateWouldRefuse,
     #[strum(to_string = "client delayed")]
     Delayed,
     #[strum(to_string = "client would be delayed")]

@@ -49,6 +49,7 @@ fn restrain(
 ) -> Arc<AtomicUsize> {
     let backlog = Arc::new(AtomicUsize::new(2_048));
     let event = QuotaEvent {
+        is_flood: false,
         restraint,
         backlog: Some(Arc::downgrade(&backlog)),
         rule: policy::RuleLabel::of_stored(rule),

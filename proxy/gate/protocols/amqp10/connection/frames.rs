@@ -26,7 +26,8 @@ impl Connection {
         let is_open = [Side::Client, Side::Broker].map(|side| self.sides.of(side).layer);
         // Pre-settled deliveries, and all deliveries with `--on-oversize close`, have to be remembered.
         let is_remembered = self.shared.unsettles || self.guard.on_oversize() == OnOversize::Close;
-        if is_open != [Layer::Opened; 2] || is_remembered || self.guard.job_supply.is_withheld() {
+        let is_judged = self.guard.job_supply.is_withheld() || self.guard.has_refusing_rate(from);
+        if is_open != [Layer::Opened; 2] || is_remembered || is_judged {
             return 0;
         }
 

@@ -39,14 +39,12 @@ impl LinkLimit {
         ceiling: usize,
         frames: i64,
     ) -> Result<(Option<Limit>, Announced), Halt> {
-        let is_unlimited = matches!(
-            self,
-            Self::Control
-                | Self::One(Limit {
-                    size: ByteSize(0),
-                    ..
-                })
-        );
+        let is_unlimited = match self {
+            Self::Control => true,
+            // A rate needs the announced size too.
+            Self::One(limit) => limit.size.0 == 0 && !guard.has_refusing_rate(incoming.from),
+            Self::ByMessage | Self::BySubject(_) => false,
+        };
         let Some(limits) = guard.limits().filter(|_| !is_unlimited) else {
             return Ok((None, Announced::default()));
         };

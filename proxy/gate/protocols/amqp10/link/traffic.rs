@@ -75,6 +75,7 @@ impl Link {
         guard: &Guard,
         frames: i64,
         rivals: Option<&Rivals>,
+        recorder: &Recorder<'_>,
     ) -> Result<(Delivery, Option<RefusedIds>), Halt> {
         let ceiling = guard
             .max_control_size()
@@ -113,12 +114,22 @@ impl Link {
             }
         }
 
+        if guard.has_refusing_rate(self.sender) && !self.is_request_to_broker(guard) {
+            delivery.judge_by_rate(size, guard, recorder);
+        }
+
         // A message that exceeds its limit only in a later frame has no ids, because each compliant one would have to keep its own.
-        let ids = delivery
-            .exceeds_with(size)
+        let ids = (delivery.exceeds_with(size) || delivery.is_over_rate())
             .then(|| head::ids(incoming, ceiling, frames))
             .transpose()?;
         Ok((delivery, ids))
+    }
+
+    /// Whether the current message controls a transaction, declares a queue, renews a token or the like. No rate refuses
+    /// that, because a flood must not cost its sender the connection.
+    fn is_request_to_broker(&self, guard: &Guard) -> bool {
+        let address = self.address().unwrap_or_default().as_bytes();
+        self.is_control() || guard.limits().is_some_and(|it| it.is_management(address))
     }
 
     /// Makes a delivery the current one.

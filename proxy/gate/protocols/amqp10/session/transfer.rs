@@ -160,7 +160,7 @@ impl Session {
         recorder: &mut Recorder<'_>,
     ) -> Result<Option<Halt>, Halt> {
         let jobs = self.jobs_of(incoming.from);
-        let (delivery, ids) = self.receive(key, incoming, cx)?;
+        let (delivery, ids) = self.receive(key, incoming, cx, recorder)?;
         if let Some((excess, action)) = delivery.judge(cx.guard, incoming.from, jobs) {
             let escalation = delivery.escalation(cx.guard, incoming.from, jobs);
             let address = self.links[key].address().map(str::as_bytes);
@@ -199,7 +199,7 @@ impl Session {
             Side::Client => cx.shared.transactions.judge_unread(),
         };
 
-        let (delivery, _) = self.receive(key, incoming, cx)?;
+        let (delivery, _) = self.receive(key, incoming, cx, recorder)?;
         if incoming.is_last() {
             observe_control(from, size, ceiling, recorder);
         }
@@ -231,6 +231,7 @@ impl Session {
         key: LinkKey,
         incoming: &IncomingTransfer<'_>,
         cx: &Context<'_>,
+        recorder: &Recorder<'_>,
     ) -> Result<(&mut Delivery, Option<RefusedIds>), Halt> {
         let mut ids = None;
         let link = &mut self.links[key];
@@ -261,7 +262,7 @@ impl Session {
             let namesakes = self.namesakes.as_ref().filter(|it| it.has_rivals());
             let rivals = namesakes.and_then(|it| it.rivals_of(link));
             let mut delivery;
-            (delivery, ids) = link.read_delivery(id, incoming, guard, frames, rivals)?;
+            (delivery, ids) = link.read_delivery(id, incoming, guard, frames, rivals, recorder)?;
             if refuses && delivery.may_exceed(incoming) {
                 let address = link.address().unwrap_or_default();
                 delivery.set_answer(RefusalOutcome::of(incoming, address, guard)?);
@@ -309,6 +310,7 @@ impl Session {
             && !delivery.is_settled()
             && !delivery.is_aborted()
             && delivery.acceptance().is_none();
+        delivery.charge(recorder);
         let id = delivery.id();
         let is_aborted = delivery.is_aborted();
         let known_id = delivery.received_id();

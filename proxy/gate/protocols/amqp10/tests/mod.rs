@@ -96,7 +96,7 @@ impl Terms {
         let spec = PolicySpec {
             on_oversize: self.on_oversize,
             mode: self.mode,
-            actions: client_rules(self.actions.iter().copied()),
+            actions: client_rules(self.actions.iter().map(|&(it, action)| (it, action.into()))),
             ..PolicySpec::new(
                 limit(self.limit, "--max-message-size"),
                 limit(self.receive_limit, "--max-receive-size"),

@@ -129,7 +129,7 @@ impl Terms {
             groups: groups.collect(),
             on_oversize: self.on_oversize,
             mode: self.mode,
-            actions: client_rules(self.actions.iter().copied()),
+            actions: client_rules(self.actions.iter().map(|&(it, action)| (it, action.into()))),
             unadvertised: client_rules(self.unadvertised.iter().map(|&text| (text, ()))),
             options: PolicyOptions {
                 has_auto_control_size: self.is_control_auto,

@@ -98,8 +98,7 @@ async fn rival(scene: &Scene, shared: &Arc<Relay>) -> JoinHandle<()> {
     }
     let (bench, broker) = tenant(shared).await;
     if !matches!(scene.rules[..], [(QuotaKind::Connections, _), ..]) {
-        let policy = &shared.settings().policy;
-        shared.services.quotas.hold_logins(policy, scene.rival);
+        shared.services.quotas.hold_logins(scene.rival);
     }
     let stays = sleep(scene.rival);
     tokio::spawn(async move {

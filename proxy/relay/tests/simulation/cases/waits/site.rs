@@ -118,12 +118,11 @@ impl Site {
         flags.max_connections = usize::from(outcome == Outcome::NoRoom);
 
         if wait == Wait::Debt {
-            let policy = &shared.settings().policy;
             let time = match outcome {
                 Outcome::EndsWell => OUTCOME_AT,
                 _ => 10 * TIMEOUT,
             };
-            shared.services.quotas.hold_logins(policy, time);
+            shared.services.quotas.hold_logins(time);
         }
         let buffers = (wait == Wait::LargeBuffer).then(|| {
             let pool = Arc::clone(&shared.services.pending_clients.large_buffers);

@@ -1,0 +1,55 @@
+//! Rates that refuse, over time.
+
+use crate::relay::tests::harness::script::{SECOND, Script, with_rules};
+use crate::relay::tests::*;
+
+#[tokio::test(start_paused = true)]
+async fn a_flooder_gets_its_burst_and_its_rate_also_with_changing_ids() {
+    let shared = with_rules("--rate 10msg/s\n--on-excess refuse");
+    let mut arrived = 0;
+    for second in 0..20 {
+        let mut client = Script::Mqtt.log_in(&shared, &format!("id-{second}")).await;
+        for _ in 0..100 {
+            client.send(10).await;
+            sleep(SECOND / 100).await;
+        }
+        drop(client.bench.client);
+        arrived += rest(&mut client.broker).await.len();
+    }
+    assert_eq!(arrived / Script::Mqtt.message(0).len(), 10 + 199);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_within_its_rate_loses_nothing() {
+    for script in Script::PROTOCOLS {
+        let shared = with_rules("--rate 3msg/s\n--on-excess refuse");
+        let mut client = script.log_in(&shared, "steady").await;
+        for _ in 0..30 {
+            let burst = client.send(3).await;
+            expect(&mut client.broker, &burst).await;
+            sleep(SECOND).await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_flooder_takes_no_credit_for_which_a_neighbour_waits() {
+    let shared = with_rules("--rate 10msg/s\n--on-excess client:flooder=refuse");
+    let mut neighbour = Script::Mqtt.log_in(&shared, "neighbour").await;
+    let mut flooder = Script::Mqtt.log_in(&shared, "flooder").await;
+    tokio::spawn(async move {
+        loop {
+            flooder.send(2).await;
+            sleep(SECOND / 1_000).await;
+        }
+    });
+
+    sleep(SECOND).await;
+    let (start, batch) = (Instant::now(), neighbour.send(50).await);
+    expect(&mut neighbour.broker, &batch).await;
+    assert!(
+        start.elapsed() <= 5 * SECOND + SECOND / 10,
+        "{:?}",
+        start.elapsed()
+    );
+}

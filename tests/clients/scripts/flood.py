@@ -1,0 +1,98 @@
+"""Floods a refusing rate, and then sends one message within it: flood.py LIBRARY PORT QUEUE
+
+Each library asks for acknowledgements, and recovers as its applications usually do. The last message has the body `last`.
+"""
+
+import asyncio
+import contextlib
+import sys
+import time
+
+library, port, queue = sys.argv[1], int(sys.argv[2]), sys.argv[3]
+url = f"amqp://guest:guest@127.0.0.1:{port}/"
+FLOOD = [b"junk"] * 150
+# The rate has room again after this time.
+PAUSE = 1.0
+
+
+def paho(protocol, qos):
+    from paho.mqtt import client as mqtt
+
+    client = mqtt.Client(mqtt.CallbackAPIVersion.VERSION2, queue, protocol=protocol)
+    client.connect("127.0.0.1", port)
+    client.loop_start()
+    for sent in [client.publish(queue, body, qos) for body in FLOOD]:
+        sent.wait_for_publish()
+    time.sleep(PAUSE)
+    client.publish(queue, b"last", qos).wait_for_publish()
+    client.disconnect()
+    client.loop_stop()
+
+
+def pika():
+    from pika import BlockingConnection, URLParameters
+    from pika.exceptions import NackError
+
+    with BlockingConnection(URLParameters(url + "%2F")) as connection:
+        channel = connection.channel()
+        channel.confirm_delivery()
+        for body in FLOOD:
+            with contextlib.suppress(NackError):
+                channel.basic_publish("", queue, body)
+        connection.sleep(PAUSE)
+        channel.basic_publish("", queue, b"last")
+
+
+def aio_pika():
+    from aio_pika import Message, connect_robust
+    from aio_pika.exceptions import DeliveryError
+
+    async def send():
+        async with await connect_robust(url) as connection:
+            exchange = (await connection.channel()).default_exchange
+            for body in FLOOD:
+                with contextlib.suppress(DeliveryError):
+                    await exchange.publish(Message(body), queue)
+            await asyncio.sleep(PAUSE)
+            await exchange.publish(Message(b"last"), queue)
+
+    asyncio.run(send())
+
+
+def kombu(confirms):
+    from kombu import Connection
+
+    with Connection(url, transport_options={"confirm_publish": confirms}) as connection:
+        producer = connection.Producer()
+        for body in FLOOD:
+            with contextlib.suppress(*connection.channel_errors):
+                producer.publish(body, routing_key=queue, retry=True)
+        time.sleep(PAUSE)
+        producer.publish(b"last", routing_key=queue, retry=True)
+
+
+def proton():
+    from proton import Message
+    from proton.utils import BlockingConnection, SendException
+
+    connection = BlockingConnection(url, allow_insecure_mechs=True)
+    sender = connection.create_sender("/queues/" + queue)
+    for body in FLOOD:
+        with contextlib.suppress(SendException):
+            sender.send(Message(body))
+    time.sleep(PAUSE)
+    sender.send(Message(b"last"))
+    connection.close()
+
+
+{
+    "paho_3": lambda: paho(4, 1),
+    "paho_5": lambda: paho(5, 1),
+    "paho_3_qos_2": lambda: paho(4, 2),
+    "paho_5_qos_2": lambda: paho(5, 2),
+    "pika": pika,
+    "aio_pika": aio_pika,
+    "kombu": lambda: kombu(False),
+    "kombu_confirms": lambda: kombu(True),
+    "proton": proton,
+}[library]()
