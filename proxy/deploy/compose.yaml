@@ -31,7 +31,7 @@ services:
     logging: &bounded-log
       driver: json-file
       options: {max-size: 10m, max-file: "5"}
-    # docs/guide/size-memory.md shows how many clients fit.
+    # docs/reference/memory.md shows how many clients fit.
     mem_limit: 1g
     read_only: true
     cap_drop: [ALL]

@@ -137,7 +137,7 @@ spec:
             limits:
               # A quota may require a CPU limit. Allow one CPU for each of --threads; less delays clients.
               cpu: "1"
-              # docs/guide/size-memory.md shows how many clients fit.
+              # docs/reference/memory.md shows how many clients fit.
               memory: 1Gi
           securityContext:
             runAsNonRoot: true

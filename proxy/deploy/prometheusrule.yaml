@@ -147,7 +147,7 @@ spec:
             description: >-
               New clients are turned away, or stalled connections are closed.
               {{ with printf "sizegate_memory_fitting_clients{instance=%q}" $labels.instance | query }}{{ . | first | value }}
-              clients fit.{{ end }} Raise the memory limit of sizegate's container, as docs/guide/size-memory.md shows.
+              clients fit.{{ end }} Raise the memory limit of sizegate's container, as docs/reference/memory.md shows.
 
         - alert: SizegateDescriptorsShort
           expr: process_open_fds / process_max_fds >= 0.8 and on (job, instance) sizegate_build_info

@@ -121,14 +121,14 @@ scene_a_rare_message_outlasts_a_restart_and_a_reboot() {
 rebooted_a_rare_message_outlasts_a_restart_and_a_reboot() {
     eventually knows_rare_message sizegate suggest
     exits_with 2 sizegate plan - <<<'--max-message-size 256Ki'
-    follow reference/state 'sudo rm'
+    follow reference/commands 'sudo rm'
     prints '"classes":\[\]' sizegate snapshot
 }
 
 scene_the_sizes_can_be_forgotten_before_the_first_save() {
     start_service
     send_rare_message -p 1884
-    follow reference/state 'sudo rm'
+    follow reference/commands 'sudo rm'
     prints '"classes":\[\]' sizegate snapshot
 }
 
@@ -136,7 +136,7 @@ scene_a_drop_in_turns_the_state_off() {
     install_package
     rm -rf /var/lib/sizegate
     mkdir -p /etc/systemd/system/sizegate.service.d
-    quote reference/state StateDirectory= >/etc/systemd/system/sizegate.service.d/override.conf
+    quote reference/service StateDirectory= >/etc/systemd/system/sizegate.service.d/override.conf
     systemctl daemon-reload
     start_service
     systemctl reload sizegate

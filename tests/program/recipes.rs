@@ -15,8 +15,7 @@ fn the_celery_recipe_covers_tasks_and_results() {
         (result, 2 * MI),
         ("user:shop,address:/celery", 128 * KI),
     ];
-    let page = include_str!("../../docs/integrations/celery.md");
-    check(page, "amqp091", &limits);
+    check("Celery", "amqp091", &limits);
 }
 
 #[test]
@@ -32,8 +31,7 @@ fn the_home_assistant_recipe_covers_discovery_the_bridge_and_cameras() {
         ("address:homeassistant/light/lamp/config", MI),
         ("address:homeassistant/device/plant/config", MI),
     ];
-    let page = include_str!("../../docs/integrations/home-assistant.md");
-    check(page, "mqtt", &limits);
+    check("Home Assistant with Zigbee2MQTT", "mqtt", &limits);
 }
 
 #[test]
@@ -48,8 +46,7 @@ fn the_sparkplug_recipe_covers_any_group_node_and_device() {
         ("address:spBv1.0/Plant/NDEATH/Line1", 128 * KI),
         ("address:spBv1.0/STATE/scada", 128 * KI),
     ];
-    let page = include_str!("../../docs/integrations/sparkplug.md");
-    check(page, "mqtt", &limits);
+    check("Sparkplug B", "mqtt", &limits);
 }
 
 #[test]
@@ -86,6 +83,10 @@ fn each_further_recipe_for_the_service_keeps_a_restart_short() {
             include_str!("../../docs/integrations/mosquitto.md"),
             "sizegate --listen",
         ),
+        (
+            include_str!("../../docs/integrations/mosquitto.md"),
+            "FLAGS=",
+        ),
         (include_str!("../../docs/reference/listeners.md"), "FLAGS="),
     ] {
         let page = page.replace("\\\n", "");
@@ -102,9 +103,11 @@ fn each_further_recipe_for_the_service_keeps_a_restart_short() {
     }
 }
 
-/// Checks the first file on a page, and the limit that it sets for each message.
-fn check(page: &str, protocol: &str, limits: &[(&str, u64)]) {
-    let (_, recipe) = page.split_once("```text\n").unwrap();
+/// Checks the file under a heading, and the limit that it sets for each message.
+fn check(heading: &str, protocol: &str, limits: &[(&str, u64)]) {
+    let page = include_str!("../../docs/integrations/recipes.md");
+    let (_, section) = page.split_once(&format!("\n## {heading}\n")).unwrap();
+    let (_, recipe) = section.split_once("```text\n").unwrap();
     let (recipe, _) = recipe.split_once("```").unwrap();
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, recipe).unwrap();

@@ -77,7 +77,7 @@ tests:
               summary: sizegate is close to its memory limit
               description: >-
                 New clients are turned away, or stalled connections are closed. 3911 clients fit.
-                Raise the memory limit of sizegate's container, as docs/guide/size-memory.md shows.
+                Raise the memory limit of sizegate's container, as docs/reference/memory.md shows.
   - interval: 1m
     input_series: [{series: 'sizegate_connections_closed_total{reason="panic"}', values: 0x85 1x5}]
     promql_expr_test:

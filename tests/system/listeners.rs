@@ -1,6 +1,6 @@
 //! A broker with several listeners admits the same clients to the same topics before and after its move behind sizegate.
 //!
-//! The configurations and the flags are those of the manual's page on listeners.
+//! The configurations and the flags are those of the manual's pages on listeners and on mosquitto.
 
 use std::fs;
 use std::net::TcpStream;
@@ -15,16 +15,11 @@ use crate::support::{
 
 #[test]
 fn each_listener_of_mosquitto_keeps_its_logins_and_topics() {
-    let certificates = files_of_the_page();
+    let certificates = files_of_mosquitto();
     let at = certificates.file("");
-    fs::write(certificates.file("acl"), "pattern readwrite %u\n").unwrap();
-    run(
-        "mosquitto_passwd",
-        &format!("-c -b {at}passwords bob secret"),
-    );
     let ports = [1883, 8883, 8884, 9001, 18883, 18884, 19001];
     let (example, [local, devices, passwords, browsers, ..]) =
-        Example::read("Move mosquitto", &at, ports);
+        Example::read(LISTENERS, "Move mosquitto", &at, ports);
     let listeners = [
         ("mqtt", local),
         ("mqtts", devices),
@@ -48,11 +43,36 @@ fn each_listener_of_mosquitto_keeps_its_logins_and_topics() {
 }
 
 #[test]
+fn mosquitto_with_passwords_tls_and_websocket_keeps_its_logins_and_messages() {
+    let certificates = files_of_mosquitto();
+    let at = certificates.file("");
+    let ports = [1883, 8883, 9001, 1884, 18884, 19001];
+    let (example, [plain, tls, browsers, moved, ..]) =
+        Example::read(MOSQUITTO, "Passwords, TLS and WebSocket", &at, ports);
+    let listeners = [("mqtt", plain), ("mqtts", tls), ("wss", browsers)];
+    let expected = json!(listeners.map(|_| admits(&["password"], &["bob"])));
+
+    // The test kills the broker, so that has to save each message at once.
+    let saving = "autosave_on_changes true\nautosave_interval 1\n";
+    let broker = start_mosquitto(plain, &format!("{saving}{}", example.before));
+    let retain = format!("-h 127.0.0.1 -p {plain} -u bob -P secret -q 1 -r -t bob -m hello");
+    run("mosquitto_pub", &retain);
+    assert_eq!(rights(&certificates, &listeners), expected, "before");
+    drop(broker);
+
+    // Only the stored message shows that bob may read the topic `bob`.
+    let _broker = start_mosquitto(moved, &example.after);
+    let _sidecar = example.sidecar();
+    wait_for_ports([plain, tls, browsers]);
+    assert_eq!(rights(&certificates, &listeners), expected, "after");
+}
+
+#[test]
 fn each_listener_of_rabbitmq_keeps_its_logins_and_topics() {
     let certificates = files_of_the_page();
     let at = certificates.file("");
     let (example, [plain, tls, moved @ ..]) =
-        Example::read("Move RabbitMQ", &at, [5672, 5671, 5673, 5674]);
+        Example::read(LISTENERS, "Move RabbitMQ", &at, [5672, 5671, 5673, 5674]);
     let listeners = [("amqp", plain), ("amqps", tls)];
     let expected = json!([
         admits(&["password"], &["bob"]),
@@ -79,8 +99,13 @@ struct Example {
 
 impl Example {
     /// The example under a heading, with its files in this folder, and the free loopback ports that replace its own.
-    fn read<const N: usize>(heading: &str, folder: &str, ports: [u16; N]) -> (Self, [u16; N]) {
-        let (_, section) = PAGE.split_once(&format!("## {heading}\n")).unwrap();
+    fn read<const N: usize>(
+        page: &str,
+        heading: &str,
+        folder: &str,
+        ports: [u16; N],
+    ) -> (Self, [u16; N]) {
+        let (_, section) = page.split_once(&format!("## {heading}\n")).unwrap();
         let free = ports.map(|_| free_port());
         let mut text = String::new();
         // Only whole numbers are replaced, because 18883 contains 8883.
@@ -103,6 +128,7 @@ impl Example {
             text = text.replace(&format!("/etc/{owner}/"), folder);
         }
         let text = text
+            .replace("/var/lib/mosquitto/", folder)
             .replace("[::]", "127.0.0.1")
             .replace("broker.example", "localhost");
         let between = |start: &str, end: &str| {
@@ -143,11 +169,24 @@ fn files_of_the_page() -> Certificates {
     certificates
 }
 
-/// A mosquitto with a retained message on each topic, which is sent to its open local listener.
-fn mosquitto(local: u16, configuration: &str) -> Mosquitto {
+/// The files of the page, and those with which bob may use only the topic `bob`.
+fn files_of_mosquitto() -> Certificates {
+    let certificates = files_of_the_page();
+    fs::write(certificates.file("acl"), "pattern readwrite %u\n").unwrap();
+    let passwords = certificates.file("passwords");
+    run("mosquitto_passwd", &format!("-c -b {passwords} bob secret"));
+    certificates
+}
+
+fn start_mosquitto(port: u16, configuration: &str) -> Mosquitto {
     // A WebSocket listener needs this setting to bind an IPv4 address.
     let lines = configuration.replace("websockets\n", "websockets\nsocket_domain ipv4\n");
-    let broker = Mosquitto::start_exactly(local, &format!("user root\n{lines}"));
+    Mosquitto::start_exactly(port, &format!("user root\n{lines}"))
+}
+
+/// A mosquitto with a retained message on each topic, which is sent to its open local listener.
+fn mosquitto(local: u16, configuration: &str) -> Mosquitto {
+    let broker = start_mosquitto(local, configuration);
     for topic in TOPICS {
         let arguments = format!("-h 127.0.0.1 -p {local} -q 1 -r -t {topic} -m hello");
         run("mosquitto_pub", &arguments);
@@ -166,7 +205,7 @@ fn rabbitmq(certificates: &Certificates, configuration: &str, ports: [u16; 2]) -
     broker
 }
 
-fn wait_for_ports(ports: [u16; 2]) {
+fn wait_for_ports<const N: usize>(ports: [u16; N]) {
     for port in ports {
         wait_for("a listener", || {
             TcpStream::connect(("127.0.0.1", port)).ok()
@@ -218,7 +257,8 @@ fn run(program: &str, arguments: &str) {
     assert_eq!(output.code, Some(0), "{output:?}");
 }
 
-const PAGE: &str = include_str!("../../docs/reference/listeners.md");
+const LISTENERS: &str = include_str!("../../docs/reference/listeners.md");
+const MOSQUITTO: &str = include_str!("../../docs/integrations/mosquitto.md");
 
 /// The topics and the logins that `logins.py` tries.
 const TOPICS: [&str; 2] = ["alice", "bob"];

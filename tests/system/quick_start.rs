@@ -1,4 +1,6 @@
 //! The commands of the quick starts print what the pages show.
+//!
+//! The folder `trials` has further commands and their output, in the same form.
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
@@ -54,19 +56,21 @@ fn rabbitmq() {
 
 #[test]
 fn spring() {
-    let page = include_str!("../../docs/integrations/spring.md");
-    check_libraries_and_flags(page);
+    let trial = include_str!("trials/spring.txt");
+    check_library(trial);
     for version in SpringBoot::ALL {
         let folder = tempfile::tempdir().unwrap();
         symlink(version.libraries(), folder.path().join("lib")).unwrap();
-        follow_in(folder.path(), page, [5672, 5680]);
+        follow_in(folder.path(), trial, [5672, 5680]);
     }
 }
 
 #[test]
 fn artemis() {
     let page = include_str!("../../docs/integrations/artemis.md");
-    check_libraries_and_flags(page);
+    let trial = include_str!("trials/artemis.txt");
+    check_library(trial);
+    check_flags(page);
 
     // The tests have the broker without its scripts. This one starts it with the acceptors of the first XML block.
     let acceptors = blocks(page, "```xml\n").next().unwrap().lines();
@@ -78,7 +82,7 @@ fn artemis() {
     let text = format!("#!/bin/sh\nexec '{ROOT}/tests/clients/java/run' Artemis . '' {urls}\n");
     fs::write(&script, text).unwrap();
     fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).unwrap();
-    follow_in(folder.path(), page, [5673, 5672]);
+    follow_in(folder.path(), &[page, trial].concat(), [5673, 5672]);
 }
 
 /// The section with this heading on the guide's first page.
@@ -88,13 +92,16 @@ fn trial(heading: &str) -> &'static str {
     sections.find(|it| it.starts_with(heading)).unwrap()
 }
 
-/// The page's library must be the installed one, and `--check` must accept the command lines that are not run.
-fn check_libraries_and_flags(page: &str) {
-    let (_, dependency) = page.split_once("<dependency>").unwrap();
+/// The trial's library must be the installed one.
+fn check_library(trial: &str) {
+    let (_, dependency) = trial.split_once("<dependency>").unwrap();
     let (dependency, _) = dependency.split_once("</dependency>").unwrap();
     let installed = include_str!("../clients/java/pom.xml");
     assert!(installed.contains(dependency), "{dependency}");
+}
 
+/// `--check` must accept the command lines that are not run.
+fn check_flags(page: &str) {
     let indented = page.lines().filter(|line| line.starts_with("    "));
     let commands = indented.filter_map(|line| line.trim().strip_prefix("sizegate "));
     let commands: Vec<_> = commands.collect();

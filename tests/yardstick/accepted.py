@@ -7,7 +7,7 @@ import scenarios
 from libraries import AMQP_091
 from play import CUT, DECEIVED, LOST, NO_REASON, UNTOLD, Case, Faults
 
-MANUAL = ["docs/reference/refusals.md", "docs/integrations/rabbitmq-workers.md"]
+MANUAL = ["docs/reference/refusals.md", "docs/integrations/rabbitmq.md"]
 DIRECT, BUILD = "direct", "this build"
 PLAYS_AFTER_A_LOSS = 5
 """How often a case is played in all, once this build has lost more than another way."""

@@ -18,7 +18,7 @@ IDLE_SOCKET = 4 << 10
 
 
 def simultaneous_senders(mebibytes: int, *, uses_tls: bool) -> int:
-    """The sizing rule of docs/guide/size-memory.md."""
+    """The sizing rule of docs/reference/memory.md."""
     return (mebibytes - 4) * 1024 // (150 if uses_tls else 100)
 
 

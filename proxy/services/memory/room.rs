@@ -33,7 +33,7 @@ impl ClientCost {
         IDLE_CLIENT / 2 + TLS_HANDSHAKE * usize::from(self.has_broker_tls)
     }
 
-    /// The clients that can all send at once under a limit. This is the sizing rule of docs/guide/size-memory.md.
+    /// The clients that can all send at once under a limit. This is the sizing rule of docs/reference/memory.md.
     pub(crate) fn simultaneous_senders(self, limit: usize, buffers: ChargedBuffers) -> usize {
         simultaneous_senders(limit, self.of_sender(buffers))
     }

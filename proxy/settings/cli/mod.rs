@@ -190,4 +190,6 @@ fn require(CommandLine { flags, typed, .. }: &CommandLine) -> Result<(), EarlyEx
 }
 
 #[cfg(test)]
+mod flags_page;
+#[cfg(test)]
 mod tests;

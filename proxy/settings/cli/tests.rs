@@ -563,24 +563,3 @@ fn no_error_repeats_the_password_of_a_url() {
         );
     }
 }
-
-#[test]
-fn the_documented_flags_and_defaults_are_those_of_the_help() {
-    let page = include_str!("../../../docs/reference/flags.md");
-    let documented = support::manual::table(page, "| flag | default | meaning |");
-    let documented: Vec<_> = documented.iter().map(|row| [&*row[0], &*row[1]]).collect();
-    let defined = flags();
-    let defined = defined.iter().map(|flag| {
-        let name = flag
-            .value
-            .map_or(flag.name.to_owned(), |it| format!("{} {it}", flag.name));
-        let default = match (flag.default, flag.value) {
-            (Some(default), _) => format!("`{default}`"),
-            (None, Some(_)) if flag.meaning.ends_with("required") => "required".to_owned(),
-            (None, Some(_)) => "none".to_owned(),
-            (None, None) => "off".to_owned(),
-        };
-        [format!("`{name}`"), default]
-    });
-    assert_eq!(documented, defined.collect::<Vec<_>>());
-}

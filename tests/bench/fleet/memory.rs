@@ -105,7 +105,7 @@ impl Site {
     }
 
     /// All devices publish 200 messages of 1 kB at once, and the broker reads. By default, they are as many as the
-    /// sizing rule of docs/guide/size-memory.md allows. More than that may be reset.
+    /// sizing rule of docs/reference/memory.md allows. More than that may be reset.
     pub(crate) fn burst(&mut self, count: Option<usize>) -> String {
         let allowed = self.sizing_rule(self.number("memory.max"));
         let count = count.unwrap_or(allowed);
@@ -135,7 +135,7 @@ impl Site {
         format!("{first}; doubled: {second}; a quarter stall at {lowered} MiB: {stalled}")
     }
 
-    /// The devices that docs/guide/size-memory.md allows under this limit.
+    /// The devices that docs/reference/memory.md allows under this limit.
     fn sizing_rule(&self, limit: usize) -> usize {
         let each = if self.tls.is_some() { 150 } else { 100 } << 10;
         (limit - (4 << 20)) / each

@@ -1,6 +1,7 @@
 """Tries several logins on each listener of a broker, and prints which topics each login may read and write.
 
-Arguments: the folder of the certificates, and a URL for each listener. The schemes are mqtt, mqtts, ws, amqp and amqps.
+Arguments: the folder of the certificates, and a URL for each listener.
+The schemes are mqtt, mqtts, ws, wss, amqp and amqps.
 In MQTT, each topic needs a retained message. In AMQP, it is an exchange and a queue of that name.
 """
 
@@ -26,7 +27,7 @@ folder, *urls = sys.argv[1:]
 
 
 def mqtt(url, credentials, context):
-    transport = "websockets" if url.scheme == "ws" else "tcp"
+    transport = "websockets" if url.scheme in ("ws", "wss") else "tcp"
     client = paho.Client(paho.CallbackAPIVersion.VERSION2, protocol=paho.MQTTv5, transport=transport)
     if context:
         client.tls_set_context(context)
@@ -82,7 +83,7 @@ def amqp(url, credentials, context):
 
 def rights(url, credentials, certificate):
     context = None
-    if url.scheme in ("mqtts", "amqps"):
+    if url.scheme in ("mqtts", "wss", "amqps"):
         context = ssl.create_default_context(cafile=f"{folder}/ca.crt")
         if certificate:
             context.load_cert_chain(f"{folder}/{certificate}.crt", f"{folder}/{certificate}.key")

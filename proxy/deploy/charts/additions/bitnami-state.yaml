@@ -1,4 +1,4 @@
-# Lets ../rabbitmq-bitnami.yaml keep the observed sizes when a pod is deleted; see docs/reference/state.md.
+# Lets ../rabbitmq-bitnami.yaml keep the observed sizes when a pod is deleted; see docs/integrations/kubernetes.md.
 # Append each part to the setting of the same name in the sidecar's container.
 sizegate:
   args:

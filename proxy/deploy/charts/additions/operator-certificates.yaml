@@ -4,7 +4,7 @@
 # Append each part to the setting or the container of the same name.
 #
 # sizegate verifies each client, and shows the broker a certificate with the same names. Create issuer.crt and
-# issuer.key as in docs/reference/client-certificates.md. Then store them, with your clients' CA as ca.crt:
+# issuer.key as in docs/reference/tls.md. Then store them, with your clients' CA as ca.crt:
 #
 #     kubectl create secret tls sizegate-issuer --cert=issuer.crt --key=issuer.key
 #     kubectl create configmap sizegate-trust --from-literal=ca.crt="$(cat issuer.crt ca.crt)"
