@@ -111,8 +111,8 @@ declare_flags! {
     #[argh(option, arg_name = "RULE")]
     rate: Vec<String>,
 
-    /// what to do with a message beyond its rate: delay it, or refuse it like one that is too large. For all clients,
-    /// or for certain ones, such as client:meter7=refuse. Repeatable [default: delay]
+    /// whether a message beyond its rate is delayed, as by default, or refused like one that is too large: for all
+    /// clients, or for certain ones, such as client:meter7=refuse. Repeatable
     #[argh(option, arg_name = "[SELECTORS=]delay|refuse")]
     on_excess: Vec<String>,
 

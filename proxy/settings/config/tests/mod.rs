@@ -474,7 +474,7 @@ fn on_oversize_for_takes_selectors_for_clients_and_a_mode() {
         ("user:a", "`=MODE` is missing"),
         (
             "user:a=drop",
-            "`drop` is not a mode; use reject, detach or close",
+            "`drop` is not a mode; use reject, detach, close or warn",
         ),
         ("address:a=close", "address: is not possible here"),
         ("group:v/g=close", "there is no group `v/g`"),
