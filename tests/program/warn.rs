@@ -146,7 +146,7 @@ fn the_tools_name_the_rule_and_plan_lists_what_its_removal_refuses() {
             "user:*=warn lifts the limit for everybody",
         ),
     ] {
-        reload(&node, rule);
+        reload(&node, &format!("{rule}\n--limit user:x=2Ki"));
         let output = run(folder.path(), &["verify", &listen]);
         let text = String::from_utf8_lossy(&output.stdout);
         assert!(text.contains(expected), "{text}");

@@ -65,10 +65,22 @@ impl Events {
     /// Records whether the backlog is that of a flood. Its first line with that hint does not wait for the minute.
     pub(super) fn set_flood(&mut self, is_flood: bool, rule: &RuleLabel) {
         let was_flood = std::mem::replace(&mut self.is_flood, is_flood);
-        if is_flood && !was_flood && self.floods.restart_if_over() {
-            self.delays = LogPause::default();
-            self.report_delay(rule.clone(), None);
+        if !is_flood || was_flood || !self.floods.restart_if_over() {
+            return;
         }
+
+        let is_delay = |event: &QuotaEvent| event.restraint == Restraint::Delayed;
+        let mut event = self
+            .waiting
+            .pop_if(|it| is_delay(it))
+            .unwrap_or_else(|| QuotaEvent {
+                // The delay of this message has been reported in an earlier turn.
+                is_counted: false,
+                backlog: self.backlog.as_ref().map(Arc::downgrade),
+                ..QuotaEvent::new(Restraint::Delayed, rule.clone(), self.mode)
+            });
+        (event.is_logged, event.is_flood) = (true, true);
+        self.waiting.push(event);
     }
 
     /// Reports that the read-ahead is full.

@@ -17,7 +17,7 @@ pub(crate) struct QuotaEvent {
     pub(crate) restraint: Restraint,
     pub(crate) rule: RuleLabel,
     pub(crate) mode: Mode,
-    /// Whether it gets a log line as well as a count.
+    pub(crate) is_counted: bool,
     pub(crate) is_logged: bool,
     /// The debt, if that is the cause.
     pub(crate) debt: Option<OpenDebt>,
@@ -127,6 +127,7 @@ impl QuotaEvent {
             restraint,
             rule,
             mode,
+            is_counted: true,
             is_logged: true,
             debt: None,
             is_flood: false,
@@ -157,7 +158,7 @@ impl QuotaEvent {
             };
             return traffic.problems().add_restraint(&problem, None);
         }
-        counter.inc();
+        counter.inc_by(self.is_counted.into());
         if self.restraint == Restraint::Denied {
             return self.report_denial(traffic, fields);
         }
@@ -170,9 +171,9 @@ impl QuotaEvent {
             Restraint::Overflow(burst) => (None, None, burst.as_deref()),
             _ => (None, None, None),
         };
-        let hint = match self.is_flood {
-            true => Some(flood_hint(&selector_for(fields))),
-            false => self.debt.map(|_| DEBT_HINT.to_owned()),
+        let hint = match self.debt {
+            Some(_) => Some(DEBT_HINT.to_owned()),
+            None => self.is_flood.then(|| flood_hint(&selector_for(fields))),
         };
         let hint = hint.as_deref();
 

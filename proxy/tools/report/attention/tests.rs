@@ -50,6 +50,7 @@ fn restrain(
     let backlog = Arc::new(AtomicUsize::new(2_048));
     let event = QuotaEvent {
         is_flood: false,
+        is_counted: true,
         restraint,
         backlog: Some(Arc::downgrade(&backlog)),
         rule: policy::RuleLabel::of_stored(rule),
