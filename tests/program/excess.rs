@@ -18,11 +18,8 @@ fn expect_refusal(protocol: &str, client: &mut Peer, text: &str) {
             assert!(answer.contains(b"amqp:resource-limit-exceeded"));
             return assert!(answer.contains(text.as_bytes()), "{answer:?}");
         }
-        _ => {
-            let returned = amqp091::Frame::expect(client, (60, 50));
-            amqp091::Frame::read(client);
-            returned.payload
-        }
+        // A nack has no text.
+        _ => return drop(amqp091::Frame::expect(client, (60, 120))),
     };
     let answer = String::from_utf8_lossy(&answer);
     assert!(answer.contains(text), "{protocol}: {answer}");
@@ -179,6 +176,37 @@ fn a_dry_run_forwards_the_messages_and_reports_those_that_it_would_refuse() {
         let line = node.sidecar.nth_line("message would be refused", 1);
         assert_eq!(field(&line, "reason"), "rate");
     }
+}
+
+#[test]
+fn a_returned_message_has_the_text_and_is_not_forwarded_without_its_body() {
+    let (node, reload) = with_file("--rate 1msg/1h\n--on-excess refuse", &[]);
+    let (mut client, mut broker) = node.greeted("amqp091");
+    pass(&mut client, &mut broker, &amqp091::channel_open(2), "open");
+    pass(
+        &mut broker,
+        &mut client,
+        &amqp091::channel_open_ok(2),
+        "open-ok",
+    );
+    let message = amqp091::Message::on(2, 10);
+    pass(&mut client, &mut broker, &message.published(), "the burst");
+    client.send(message.published());
+    let text = "Rate exceeded: limit 1msg/1h, set by --rate 1msg/1h";
+    client.expect(message.returned(text, &amqp091::mark(10)), "the return");
+
+    reload(&node, "--rate 9msg/1h\n--on-excess refuse");
+    let empty = amqp091::Message::on(2, 0);
+    client.send([empty.publish(), empty.header_with(&amqp091::mark(10))].concat());
+    pass(
+        &mut client,
+        &mut broker,
+        &message.published(),
+        "only a whole message",
+    );
+    let labels = [("event", "refused"), ("rule", "--rate 9msg/1h")];
+    node.sidecar
+        .metric_becomes("sizegate_throttled_total", &labels, 1.0);
 }
 
 /// A resend that will soon pass is no loop, and the channel has to stay open for it.

@@ -117,8 +117,12 @@ fn libraries_end_their_refused_flood_and_deliver_a_later_message() {
         );
 
         let lines = sidecar.log_lines();
-        let last = lines.iter().rfind(|line| line.get("verdict").is_some());
-        assert_eq!(last.unwrap()["verdict"], "allowed", "{queue}");
+        let mut permitted = lines
+            .iter()
+            .filter(|line| line["message"] == "message permitted");
+        let [first, last] =
+            [permitted.next(), permitted.next_back()].map(|it| it.unwrap()["size"].as_u64());
+        assert!(first < last, "{queue} has lost its last message");
         if is_amqp {
             wait_for(&queue, || {
                 (rabbitmq.queues()[&queue] as f64 == passed).then_some(())

@@ -222,7 +222,8 @@ impl Pacer {
         gate: &mut dyn Gate,
     ) -> bool {
         self.events.set_backlog(findings.bytes);
-        let is_flood = self.rates.time_for(findings.backlog()) > FLOOD;
+        let backlog = findings.backlog();
+        let is_flood = backlog.messages >= MIN_FLOOD && self.rates.time_for(backlog) > FLOOD;
         if let Some(rule) = &self.lag {
             self.events.set_flood(is_flood, rule);
         }
@@ -344,3 +345,5 @@ fn control_len(gate: &dyn Gate, input: &[u8], len: u64) -> u64 {
 
 /// A backlog that takes longer is more than a batch, so the log names the mode for floods.
 const FLOOD: Duration = Duration::from_mins(2);
+/// A few messages are no flood, however slow their rate is.
+const MIN_FLOOD: u64 = 5;

@@ -112,6 +112,9 @@ impl RuleMetrics {
             }
             largest > 0
         });
+        // A metric without any series would be missing.
+        let labels = [OTHER, Direction::ToBroker.as_str(), OTHER];
+        self.families.rule_near_limit.with_label_values(&labels);
     }
 
     /// The dated sizes of the rules by their names, as of the last update.

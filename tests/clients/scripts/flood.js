@@ -7,7 +7,7 @@ const [library, port, queue] = process.argv.slice(2);
 async function flood(send) {
   await Promise.allSettled(Array.from({ length: 150 }, () => send(Buffer.from('junk'))));
   await setTimeout(1000);
-  await send(Buffer.from('last'));
+  await send(Buffer.from('a real reading'));
 }
 
 async function mqtt(qos) {

@@ -1,6 +1,6 @@
 """Floods a refusing rate, and then sends one message within it: flood.py LIBRARY PORT QUEUE
 
-Each library asks for acknowledgements, and recovers as its applications usually do. The last message has the body `last`.
+Each library asks for acknowledgements, and recovers as its applications usually do. The last message is the largest.
 """
 
 import asyncio
@@ -11,6 +11,7 @@ import time
 library, port, queue = sys.argv[1], int(sys.argv[2]), sys.argv[3]
 url = f"amqp://guest:guest@127.0.0.1:{port}/"
 FLOOD = [b"junk"] * 150
+LAST = b"a real reading"
 # The rate has room again after this time.
 PAUSE = 1.0
 
@@ -24,7 +25,7 @@ def paho(protocol, qos):
     for sent in [client.publish(queue, body, qos) for body in FLOOD]:
         sent.wait_for_publish()
     time.sleep(PAUSE)
-    client.publish(queue, b"last", qos).wait_for_publish()
+    client.publish(queue, LAST, qos).wait_for_publish()
     client.disconnect()
     client.loop_stop()
 
@@ -40,7 +41,7 @@ def pika():
             with contextlib.suppress(NackError):
                 channel.basic_publish("", queue, body)
         connection.sleep(PAUSE)
-        channel.basic_publish("", queue, b"last")
+        channel.basic_publish("", queue, LAST)
 
 
 def aio_pika():
@@ -54,7 +55,7 @@ def aio_pika():
                 with contextlib.suppress(DeliveryError):
                     await exchange.publish(Message(body), queue)
             await asyncio.sleep(PAUSE)
-            await exchange.publish(Message(b"last"), queue)
+            await exchange.publish(Message(LAST), queue)
 
     asyncio.run(send())
 
@@ -68,7 +69,7 @@ def kombu(confirms):
             with contextlib.suppress(*connection.channel_errors):
                 producer.publish(body, routing_key=queue, retry=True)
         time.sleep(PAUSE)
-        producer.publish(b"last", routing_key=queue, retry=True)
+        producer.publish(LAST, routing_key=queue, retry=True)
 
 
 def proton():
@@ -81,7 +82,7 @@ def proton():
         with contextlib.suppress(SendException):
             sender.send(Message(body))
     time.sleep(PAUSE)
-    sender.send(Message(b"last"))
+    sender.send(Message(LAST))
     connection.close()
 
 
