@@ -193,11 +193,12 @@ fn a_returned_message_has_the_text_and_is_not_forwarded_without_its_body() {
     pass(&mut client, &mut broker, &message.published(), "the burst");
     client.send(message.published());
     let text = "Rate exceeded: limit 1msg/1h, set by --rate 1msg/1h";
-    client.expect(message.returned(text, &amqp091::mark(10)), "the return");
+    let marked = [b"\x20\0".to_vec(), amqp091::long(&amqp091::mark(10))].concat();
+    client.expect(message.returned(text, &marked), "the return");
 
     reload(&node, "--rate 9msg/1h\n--on-excess refuse");
     let empty = amqp091::Message::on(2, 0);
-    client.send([empty.publish(), empty.header_with(&amqp091::mark(10))].concat());
+    client.send([empty.publish(), empty.header_with(&marked)].concat());
     pass(
         &mut client,
         &mut broker,

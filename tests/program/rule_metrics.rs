@@ -217,7 +217,7 @@ fn the_counters_of_groups_and_quotas_start_at_zero_and_leave_with_them() {
     );
     zero("sizegate_throttled_total", &[("event", "would-fill")]);
     zero("sizegate_throttled_total", &[("event", "closed")]);
-    assert_eq!(site.series("user:a=").len(), 8);
+    assert_eq!(site.series("user:a=").len(), 10);
     site.reload("--group v1/g=alice");
     assert_eq!(
         [site.series("v7"), site.series("user:a=")].concat(),
