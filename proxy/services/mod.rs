@@ -70,7 +70,10 @@ impl Services {
         Ok(Self {
             settings,
             traffic: Arc::new(Traffic::new(Instant::now())),
-            brokers: Arc::new(BrokerStates::new(metrics.families.upstream_up.clone())),
+            brokers: Arc::new(BrokerStates::new(
+                metrics.families.upstream_up.clone(),
+                metrics.forwarded_to_clients(),
+            )),
             metrics: Arc::new(metrics),
             refusals: Arc::default(),
             named_addresses: Arc::default(),

@@ -117,7 +117,7 @@ export class Visit {
   /** @param {string} url */
   async openReal(url) {
     await this.page.goto(url);
-    await this.shows("#freshness", /live|no figures/);
+    await this.shows("#freshness", /live|outage|no figures/);
   }
 
   /** @param {string} fragment */

@@ -65,6 +65,7 @@ export function busySite() {
     largest: [message(sensor, "roof/dump", 2280), message(orders, "events/order.0", 180)],
     oversized,
     unlisted_oversized: 14,
+    records: { filter: "", matches: oversized.length, records: oversized.map(recordOf), complete_since: "2029-12-29T14:10:00.000000Z", shortened: [] },
     rules: [
       { ...ruleOf(USERS[3]), refused: { messages: 46, bytes: 70 * MI } },
       ruleOf(USERS[0]),
@@ -148,6 +149,12 @@ const message = ({ name, user, client, vhosts, from, sent }, address, age) => ({
 
 /** @type {(client: Group, address: string, age: number) => Oversized} */
 const refusal = (client, address, age) => ({ ...message(client, address, age), dry_run: false });
+
+/** @param {Oversized} row */
+const recordOf = ({ user, client, vhost, peer, direction, address, size, limit, rule, age_seconds: age }) => ({
+  timestamp: new Date((MINUTE + 30 - age) * 1000).toISOString(), messages: 1, connection: 7, peer: `${peer}:40000`, verdict: "denied",
+  user, client, vhost, direction, address, size, limit, rule,
+});
 
 /** @type {(usage: typeof IDLE) => Rule} */
 const ruleOf = ({ rule, limit, largest }) => ({

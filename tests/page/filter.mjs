@@ -1,7 +1,8 @@
 // The same filters against the page and against `sizegate top`.
 
-/** @import { findMatches } from "../../proxy/tools/top/page/filter.js" */
-/** @import { Oversized, Report } from "../../proxy/tools/top/page/report.js" */
+/** @import { bestTable, findMatches, isExact } from "../../proxy/tools/top/page/filter.js" */
+/** @import { Report } from "../../proxy/tools/top/page/report.js" */
+/** @import { matchingRecords } from "../../proxy/tools/top/page/search.js" */
 /** @import { View } from "../../proxy/tools/top/page/view.js" */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -32,6 +33,7 @@ const TABLES = [
   ["ADDRESSES", "/traffic?by=addresses", "Addresses", "new video large small dump state"],
   ["LARGEST", "/traffic?by=largest", "Largest messages", ""],
   ["OVER THE LIMIT", "/refusals", "Refusals", "several"],
+  ["RECORDS", "/refusals", "Records", ""],
   ["RULES", "/limits", "Rules", "limit rate"],
   ["PROBLEMS", "/problems", "Problems", "rejected"],
 ];
@@ -49,12 +51,14 @@ const CASES = {
   "user:app": "app media till Tür new video limit",
   "vhost:shop=8Ki": "limit",
   "vhost:shop=": "limit",
-  "user:7": "sensor 0800 state",
+  "user:7": "state",
   "sensor-07*": "sensor 0701 0702 dump several",
   "client:*-0*01": "sensor 0701 dump several",
   "0800": "sensor 0800 state",
-  "address:+/new": "app till new limit",
-  "address:dump/#": "sensor 0701 0702 dump several",
+  "address:+/new": "new limit",
+  "address:dump/#": "dump several",
+  "till shop": "app till new limit",
+  "vhost:shop,till": "app till new limit",
   "rejected": "rejected",
   "peer:127.0.0.0/9": EVERYTHING,
   "peer:127.128.0.0/9": "",
@@ -77,7 +81,7 @@ pageTest("a filter keeps the same rows on the page and in top", async visit => {
       await visit.go(view, filter);
       const shown = await visit.texts(`table[aria-label="${label}"]:visible tbody tr`);
       const section = sections.find(text => text.startsWith(title)) ?? "";
-      const printed = section.split("\n").slice(2).filter(line => !line.startsWith("Total"));
+      const printed = section.split("\n").slice(2).filter(line => !/^(Total|The records)/.test(line));
       /** @param {string[]} rows */
       const wordsIn = rows => words.split(" ").filter(word => word && rows.some(row => row.split(/[-\s/,()]/).includes(word)));
       assert.deepEqual([shown.length, wordsIn(shown)], [printed.length, wordsIn(printed)], `${filter} in ${label}`);
@@ -91,7 +95,7 @@ pageTest("thousands of filters keep the same rows of one report on the page and 
   const { report, filters, kept } = casesOfTop();
   // Drawing each table for each filter would take minutes, so the page's script hands out what the tables call.
   const html = await (await fetch(idle.url)).text();
-  const body = html.replace("</script>", ";window.script = { view, findMatches, idText };</script>");
+  const body = html.replace("</script>", ";window.script = { view, findMatches, bestTable, isExact, matchingRecords };</script>");
   await page.route(idle.url, route => route.fulfill({ contentType: "text/html; charset=utf-8", body }));
   visit.report = report;
   await visit.open();
@@ -127,7 +131,8 @@ function casesOfTop() {
 function keptOnPage(json) {
   /** @type {{report: Report, filters: string[]}} */
   const { report, filters } = JSON.parse(json);
-  /** @type {{view: View, findMatches: typeof findMatches, idText: (row: Oversized, field: string) => string}} */
+  /** @type {{view: View, findMatches: typeof findMatches, bestTable: typeof bestTable, isExact: typeof isExact}
+   *   & {matchingRecords: typeof matchingRecords}} */
   const script = Reflect.get(window, "script");
   const paths = new Map();
   /** @type {(value: unknown, path: string) => void} */
@@ -144,7 +149,6 @@ function keptOnPage(json) {
     Object.assign(script.view, { filter, span: "day" });
     const matches = script.findMatches(report);
     const tables = /** @type {const} */ (["users", "clients", "addresses", "largest", "rules", "attention", "oversized", "problems"]);
-    const named = pathsOf(matches.namedAddresses());
     const lists = report.timeline.hour.flatMap(slot => [slot.senders, slot.receivers]).map(matches.inSlot);
     /** @param {View["way"]} way */
     const overOtherLimits = way => {
@@ -157,8 +161,9 @@ function keptOnPage(json) {
     return {
       ...Object.fromEntries(tables.map(table => [table, pathsOf(matches[table])])),
       timeline: pathsOf(lists.flatMap(({ users, clients }) => [...users, ...clients])),
-      ids: matches.oversized.map(row => script.idText(row, "message_id")).filter(Boolean),
-      first_screen: !named.length || matches.namesSender() ? [...named, "senders"] : named,
+      records: pathsOf(script.matchingRecords(report.records.records, filter)).map((path, rank) => `${rank} ${path}`),
+      exact: pathsOf([...report.by_user, ...report.by_client, ...report.by_address].filter(script.isExact)),
+      best_table: [script.bestTable(report, matches)],
       over_sent: overOtherLimits("sent"),
       over_received: overOtherLimits("received"),
     };

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { broker, pageTest, reportWhen } from "./browser.mjs";
+import { VIEWS, broker, pageTest, reportWhen } from "./browser.mjs";
 import { logIn, messages, publish, startBroker } from "./mqtt.mjs";
 import { startSizegate } from "./processes.mjs";
 
@@ -22,7 +22,7 @@ async function startWithFile(limits) {
     sizegate.child.kill("SIGHUP");
     await reportWhen(sizegate.url, report => report.rules.some(row => row.rule === rule));
   };
-  return { ...sizegate, reload };
+  return { ...sizegate, reload, file: `${folder}/limits` };
 }
 
 /** @type {(id: string) => string} The details of a client of the user `sensor`. */
@@ -42,18 +42,36 @@ for (const mode of ["wait", "refuse"]) {
     await visit.has("#state", "the broker is unreachable");
     await visit.has("#attention", "Broker unreachable");
     assert.doesNotMatch(await page.innerText("main"), /Nothing needs attention/);
+
+    await reportWhen(url, report => report.problems.some(problem => problem.kind === "broker unreachable" && problem.age_seconds > 0));
+    await visit.poll();
+    for (const view of VIEWS) {
+      await visit.go(view);
+      assert.match(await page.innerText("main"), /^Broker unreachable for [1-9]\d* s: 127\.0\.0\.1/, view);
+      await visit.has("#freshness .alarm", "outage");
+    }
+
+    await own.openPort();
+    await reportWhen(url, report => report.problems.length > 0 && report.problems.every(problem => problem.recency === "ended"));
+    await visit.poll();
+    await visit.has("#freshness", "live");
+    assert.match(await page.innerText("main"), /broker was unreachable.*for \d+s/s);
+    assert.deepEqual(await visit.texts("#tabs a:has(.badge.quiet)"), ["Problems 1"]);
   });
 }
 
-pageTest("a frozen broker only has an open port, and the logins that wait for it are no clients", async visit => {
+pageTest("a frozen broker needs attention, and the logins that wait for it are no clients", async visit => {
   const own = await startBroker();
   const { url, listen } = await startSizegate(own.port, "--deny=client:banned", "--connect-timeout=1h");
   await publish(listen, { client: "cam", topic: "t", sizes: [1] });
   own.isFrozen = true;
   for (const client of ["late", "later", "banned"]) logIn(listen, { client });
-  await reportWhen(url, report => report.connections + report.waiting_logins === 4);
+  await reportWhen(url, report => report.connections + report.waiting_logins === 4 && report.problems.some(({ kind }) => kind === "logins get no answer"));
   await visit.openReal(url);
-  assert.equal((await visit.texts("#state .card"))[1], "Clients 1 and 3 not logged in; the broker's port is open");
+  assert.equal((await visit.texts("#state .card"))[1], "Clients 1 and 3 not logged in; logins get no answer");
+  await visit.has("#attention", "Logins get no answer, for ");
+  await visit.go("/traffic");
+  await visit.has("#broker", "Logins get no answer for ", "it may be frozen");
 });
 
 pageTest("a shutdown is shown while the clients leave", async (visit, page) => {
@@ -118,9 +136,11 @@ pageTest("the suggestion follows a reload, and a copy fits the limits in force",
   const { url, reload } = await startWithFile("--max-message-size 1Mi");
   await visit.openReal(`${url}#/limits`);
   await visit.shows("#suggestion", "--max-message-size 1Mi");
+  await page.focus("#copy");
   await reload("--deny client:meter7");
   await visit.poll();
   await visit.shows("#suggestion", "--deny client:meter7");
+  assert.deepEqual(await visit.texts(":focus"), ["Copy"]);
 
   // The page has not asked since this reload.
   await reload("--deny client:meter8");
@@ -130,12 +150,31 @@ pageTest("the suggestion follows a reload, and a copy fits the limits in force",
   assert.match(await page.evaluate(() => navigator.clipboard.readText()), /--deny client:meter8/);
 });
 
+pageTest("the warnings of a suggestion stand beside its button", async (visit, page) => {
+  const { url, listen, file } = await startWithFile("# no limits");
+  await publish(listen, { client: "cam", topic: "t", sizes: [20_000] });
+  await reportWhen(url, report => report.by_address.length > 0);
+  await visit.openReal(`${url}#/limits`);
+  await visit.shows("#warnings", "WARNING: this file sets a first limit, but sizegate has watched for only");
+
+  writeFileSync(file, "--deny client:meter7\n");
+  await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
+  await page.click("#copy");
+  await visit.shows("#copy", "Copied");
+  assert.ok(await visit.isLegible("#warnings", "this file would overwrite that edit"));
+});
+
+pageTest("a denial alone is enforced", async visit => {
+  await visit.openReal((await startSizegate(broker, "--deny=client:meter7")).url);
+  await visit.has("#state", "Limits Enforced no default, and 1 rule");
+});
+
 pageTest("a suggestion that has failed is loaded when sizegate returns", async (visit, page) => {
   await visit.open();
   visit.fault = route => route.abort();
   await visit.go("/limits");
   await visit.shows("#suggested", "sizegate does not answer.");
-  assert.ok(await page.isDisabled("#copy"));
+  assert.equal(await page.innerText("#suggestion"), "");
   visit.fault = undefined;
   await visit.refresh();
   await visit.shows("#suggestion", "--max-message-size 4Mi");
@@ -159,6 +198,7 @@ pageTest("a rare topic beside a busy one has no figure that looks exact", async 
   assert.deepEqual(await visit.column("Addresses", "Largest"), ["8.9 KiB"]);
   await visit.go("/traffic?by=addresses");
   assert.doesNotMatch(await page.innerText("main"), /≈ 0/);
+  await visit.has("tr", "gw/bell < 1 % < 1 %", "gw/busy ≈");
 
   for (const view of ["/traffic?by=addresses&filter=gw/lock", "/overview?filter=gw/lock", "/overview?details=address&name=gw/lock"]) {
     await visit.go(view);
@@ -178,9 +218,9 @@ pageTest("the first screen answers a search for a topic with its row and its sen
   assert.deepEqual(await visit.column("Matching addresses", "Address"), ["site/door"]);
   assert.deepEqual(await visit.column("Matching addresses", "Known senders"), ["sensor › meter2, sensor › meter3"]);
   await visit.go("/overview", "meter2");
-  assert.deepEqual(await visit.texts("#busiest h2"), ["Busiest users", "Busiest clients", "Matching addresses"]);
-  await visit.go("/overview", "client:meter2");
-  assert.deepEqual(await visit.texts("#busiest h2"), ["Busiest users", "Busiest clients"]);
+  assert.deepEqual(await visit.texts("#busiest h2"), ["Busiest clients"]);
+  await visit.go("/overview", "sensor");
+  assert.deepEqual(await visit.texts("#busiest h2"), ["Busiest users"]);
 });
 
 pageTest("a long topic does not fill the table of addresses", async (visit, page) => {
@@ -198,17 +238,4 @@ pageTest("refusals of two devices on different topics are those of several clien
   await reportWhen(url, report => report.attention[0]?.count === 2);
   await visit.openReal(url);
   await visit.has("#attention", "2 refused sensor (several clients)");
-});
-
-pageTest("a refusal shows the ids of its latest message, or of the one that is searched for", async visit => {
-  const [row] = visit.report.oversized;
-  row.ids = [{ message_id: "<b>order-4712</b>", correlation_id: "task-2", size: row.size }, { message_id: "order-4711", size: 20 }];
-  const terms = ["<b>order-4712</b>", "task-2", "order-4711"].map(id => `text:${id}`);
-  row.found_by = [...row.found_by ?? [], visit.report.search.terms.push(terms) - 1];
-
-  await visit.open("/refusals");
-  assert.deepEqual((await visit.column("Refusals", "Message id")).filter(Boolean), ["<b>order-4712</b>"]);
-  assert.deepEqual((await visit.column("Refusals", "Correlation id")).filter(Boolean), ["task-2"]);
-  await visit.go("/refusals", "ORDER-4711");
-  assert.deepEqual(await visit.column("Refusals", "Message id"), ["order-4711 (20 bytes)"]);
 });

@@ -4,6 +4,7 @@
 import "./views.mjs";
 import "./tables.mjs";
 import "./filter.mjs";
+import "./searches.mjs";
 import "./refresh.mjs";
 import "./accessibility.mjs";
 import "./real.mjs";

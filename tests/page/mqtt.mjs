@@ -11,7 +11,9 @@ export async function startBroker() {
     socket.once("data", () => broker.isFrozen || socket.write(packet(0x20, Buffer.of(0, 0, 0))));
   });
   await once(server.listen(0, "127.0.0.1").unref(), "listening");
-  const broker = { port: /** @type {AddressInfo} */ (server.address()).port, isFrozen: false, closePort: () => server.close() };
+  const { port } = /** @type {AddressInfo} */ (server.address());
+  const openPort = () => once(server.listen(port, "127.0.0.1").unref(), "listening");
+  const broker = { port, isFrozen: false, closePort: () => server.close(), openPort };
   return broker;
 }
 

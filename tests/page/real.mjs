@@ -46,7 +46,7 @@ pageTest("names with markup stay text, and the page asks for nothing but its rep
     await visit.has("main", sender.user);
   }
   await visit.go("/refusals");
-  await page.click("td[data-key=Client] a:visible");
+  await page.click("td[data-key=Client] a:visible >> nth=0");
   await visit.has("dialog", `Client id ${sender.client}`, sender.topic);
   assert.equal(await page.locator("img").count(), 0);
   assert.deepEqual([...paths], [url, `${url}live.json`]);
@@ -75,7 +75,7 @@ pageTest("the busiest client is one click from its own selector", async (visit, 
     await page.click("#close");
   }
   await visit.go("/overview?details=client&name=a+cam*&user=a&id=cam*");
-  await visit.has("dialog", "Client a › cam*", "Selector None. Its client id has a wildcard");
+  await visit.has("dialog", "Client a › cam*", "Selector None. Its client id has a wildcard", "check the rule with sizegate plan");
 });
 
 pageTest("an entry leads to the selector of its only client", async (visit, page) => {

@@ -23,7 +23,7 @@ pageTest("a client id finds a refusal that several clients of its user share", a
   await visit.open("/refusals?filter=sensor-0777");
   assert.deepEqual(await visit.column("Refusals", "Address"), ["roof/dump"]);
   assert.deepEqual(await visit.column("Refusals", "Client"), ["sensor (several clients)"]);
-  await page.click("td[data-key=Client] a");
+  await page.click("table[aria-label=Refusals] td[data-key=Client] a");
   await visit.has("#subject", "User sensor");
 });
 

@@ -11,7 +11,7 @@ pageTest("the first screen has the state, what needs attention, and the busiest 
     "Refused in the last hour 46 of 973,836 messages sent",
   ]);
   assert.deepEqual(await visit.texts("#attention li"), [
-    "45 refused orders, 3 min ago up to 1.5 MiB; the default is 1 MiB",
+    "45 refused orders, 3 min ago up to 1.5 MiB; the default is 1 MiB; the latest to events/order.0",
     "1 refused sensor, 38 min ago 2 MiB; the default is 1 MiB; to roof/dump",
     "TLS failed 10.7.7.7, 20 s ago unknown certificate authority",
     "Near its limit uploader 17.8 MB; the limit is 20 MB, set by vhost:media=20MB",
@@ -110,7 +110,7 @@ pageTest("a name opens its details, and Escape returns to it", async (visit, pag
   await visit.open("/overview?filter=sensor-0777");
   await page.click("#busiest >> text=sensor › sensor-0777");
   await visit.has("dialog", "Client id sensor-0777 Vhost iot From 10.0.4.1", "Limit 1 MiB, by --max-message-size",
-    "2 MiB (2,097,152 bytes), 3 min ago", "roof/dump --max-message-size refused",
+    "2 MiB (2,097,152 bytes), 3 min ago", "roof/dump --max-message-size refused", "complete since Dec 29, 14:10:00",
     "With MQTT 5.0 or AMQP 1.0", "may hold back", "client unresponsive");
   await page.click("dialog dd >> text='sensor'");
   await visit.has("dialog", "User sensor", "828,000 messages", "Show all 60");
@@ -287,6 +287,31 @@ pageTest("long names hide neither the size nor the limit of a refusal", async (v
       assert.ok(await visit.isLegible(`${table} td[data-key=Limit]`, "1 MiB"), `${view} at ${size.width}`);
     }
   }
+});
+
+pageTest("a phone shows the sizes of a dry run, each entry that needs attention, and the cure of a problem", async (visit, page) => {
+  const { attention } = visit.report;
+  Object.assign(attention[0], { kind: "dry run", summary: "1.2k deliveries over in dry run" });
+  const detail = `${"/etc/sizegate/limits, line 7: the size is missing; ".repeat(3)}write 1Mi`;
+  attention.push({ ...attention[2], summary: "limits not reloaded", detail });
+  await page.setViewportSize(PHONE);
+  await visit.open();
+  assert.ok(await visit.isLegible("#attention li:last-child", "write 1Mi"));
+  assert.ok(await page.locator("#attention ul").evaluate(list => list.scrollHeight <= list.clientHeight));
+  await visit.go("/refusals");
+  assert.ok(await visit.isLegible("table[aria-label='Refusals by sender'] tbody tr:first-child td[data-key=Limit]", "1 MiB"));
+});
+
+pageTest("a name in Arabic leaves the size behind it in its rule", async (visit, page) => {
+  visit.report.rules = [{ ...visit.report.rules[0], rule: "--limit user:مستخدم=12Ki" }];
+  await visit.open("/limits");
+  assert.deepEqual(await visit.column("Rules", "Rule"), ["--limit user:مستخدم=12Ki"]);
+  const isInOrder = await page.locator("#rules td .name").evaluate(rule => {
+    const size = new Range();
+    size.selectNode(rule.lastChild ?? rule);
+    return size.getBoundingClientRect().left >= rule.children[0].getBoundingClientRect().right - 1;
+  });
+  assert.ok(isInOrder);
 });
 
 pageTest("after the details are closed, Back leads to the view before", async (visit, page) => {

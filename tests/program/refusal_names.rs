@@ -126,7 +126,7 @@ fn a_batch_has_a_line_for_each_id_but_a_flood_and_a_repeated_message_share_one()
 
 #[test]
 #[cfg(target_os = "linux")]
-fn top_shows_the_latest_ids_and_finds_earlier_ones_also_in_a_snapshot() {
+fn top_shows_each_id_with_its_own_size_also_in_a_snapshot() {
     let conversation = Conversation::start(&[LIMIT]);
     let sidecar = &conversation.sidecar;
     let (mut client, _broker) = conversation.greeted("amqp091");
@@ -142,22 +142,17 @@ fn top_shows_the_latest_ids_and_finds_earlier_ones_also_in_a_snapshot() {
             let words = ["top", "--once", "--filter", filter, &source];
             let output = program().args(words).output().unwrap();
             let text = String::from_utf8(output.stdout).unwrap();
-            let rows = text
-                .lines()
-                .filter(|line| line.contains("--max-message-size"));
-            let words = rows.flat_map(str::split_whitespace);
-            let is_size = |word: &str| word.starts_with('(') && word.ends_with(')');
-            let ids = words.filter(|word| {
-                word.starts_with("order-") || word.starts_with("task-") || is_size(word)
-            });
-            Vec::from_iter(ids).join(" ")
+            let rows = text.lines().filter(|line| line.contains("task-"));
+            let rows = rows.filter(|line| !line.starts_with("Nothing matches"));
+            let is_own = |word: &&str| {
+                ["order-", "task-"].iter().any(|id| word.starts_with(id))
+                    || ["2Ki", "3Ki"].contains(word)
+            };
+            Vec::from_iter(rows.flat_map(str::split_whitespace).filter(is_own)).join(" ")
         };
-        assert_eq!(ids_under("alice"), "order-4712 task-2", "{source}");
-        assert_eq!(
-            ids_under("TASK-1"),
-            "order-4711 (2Ki) task-1 (2Ki)",
-            "{source}"
-        );
+        let [first, second] = ["2Ki order-4711 task-1", "3Ki order-4712 task-2"];
+        assert_eq!(ids_under("alice"), format!("{second} {first}"), "{source}");
+        assert_eq!(ids_under("TASK-1 alice"), first, "{source}");
         assert_eq!(ids_under("task-3"), "", "{source}");
     }
 

@@ -59,6 +59,17 @@ fn each_job_of_a_batch_has_a_record_with_the_fields_of_its_log_line() {
     };
     assert_eq!(ids("ORDER-47")[..3], ["order-47", "order-479", "order-478"]);
     assert!(ids("vhost:pro").is_empty());
+    assert_eq!(ids("vhost:prod,order-999"), ["order-999"]);
+
+    // The report has only the newest records, so `top` asks for a search.
+    let listen = node.sidecar.listen().to_string();
+    let top = printed(
+        Path::new("."),
+        &["top", "--once", "--filter=order-47", &listen],
+    );
+    let mut table = top.lines().skip_while(|line| !line.starts_with("RECORDS"));
+    assert!(table.nth(2).unwrap().contains(" order-47 "), "{top}");
+    assert!(top.contains("The records are complete since 20"), "{top}");
 }
 
 #[test]

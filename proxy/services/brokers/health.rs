@@ -9,12 +9,13 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use gate::GuestLogins;
-use prometheus::IntGauge;
+use prometheus::{IntCounter, IntGauge};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::cuts::Cuts;
 use super::limits::BrokerLimits;
+use super::silence::BrokerSilence;
 use crate::services::lock::lock;
 use crate::services::traffic::SizeClass;
 
@@ -32,6 +33,7 @@ pub(crate) struct BrokerStates {
     signs_of_outage: Mutex<BTreeMap<String, Arc<Notify>>>,
     limits: BrokerLimits,
     cuts: Cuts,
+    silence: BrokerSilence,
 }
 
 /// The state of one broker.
@@ -54,10 +56,19 @@ pub(crate) struct BrokerState {
     last_missed: Option<Instant>,
     /// When a client last failed in a way that no probe can test; none if the broker has accepted a client since.
     untestable_failure: Option<Instant>,
+    latest_outage: Option<Outage>,
+}
+
+/// A time in which a broker was known to be unreachable.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Outage {
+    pub(crate) began: Instant,
+    pub(crate) ended: Option<Instant>,
 }
 
 impl BrokerStates {
-    pub(crate) fn new(gauge: IntGauge) -> Self {
+    /// `delivered` counts the bytes that clients get.
+    pub(crate) fn new(gauge: IntGauge, delivered: IntCounter) -> Self {
         Self {
             states: Mutex::default(),
             gauge,
@@ -66,6 +77,7 @@ impl BrokerStates {
             signs_of_outage: Mutex::default(),
             limits: BrokerLimits::default(),
             cuts: Cuts::default(),
+            silence: BrokerSilence::new(delivered),
         }
     }
 
@@ -78,6 +90,10 @@ impl BrokerStates {
         &self.cuts
     }
 
+    pub(crate) fn silence(&self) -> &BrokerSilence {
+        &self.silence
+    }
+
     /// Completes the brokers' limits in these classes: see [`BrokerLimits::shared_with`].
     pub(crate) fn share_limits(&self, classes: Vec<SizeClass>) -> Vec<SizeClass> {
         self.limits().shared_with(classes, &self.cuts)
@@ -85,6 +101,7 @@ impl BrokerStates {
 
     /// Records that a broker has accepted a client. Returns a copy of its name that all its clients share.
     pub(crate) fn accepted(&self, broker: &str, protocol: &'static str) -> Arc<str> {
+        self.silence.end();
         let mut states = lock(&self.states);
         let state = states.get_mut(broker);
         if state.is_some_and(|state| state.untestable_failure.take().is_some()) {
@@ -151,13 +168,18 @@ impl BrokerStates {
 
     /// Records the result of a client's attempt.
     pub(crate) fn dialled<T, E>(&self, broker: &str, result: &Result<T, E>) {
+        let now = Instant::now();
+        if result.is_ok() {
+            self.silence.await_answer(now);
+        }
+
         let mut states = lock(&self.states);
         let state = match states.get_mut(broker) {
             Some(known) => known,
             None => states.entry(broker.into()).or_default(),
         };
         let stays_up = result.is_ok() && state.is_up == Some(true);
-        state.last_client = Some(Instant::now());
+        state.last_client = Some(now);
         match result {
             Ok(_) => state.last_reached = state.last_client,
             Err(_) => state.last_missed = state.last_client,
@@ -173,6 +195,7 @@ impl BrokerStates {
     pub(crate) fn failed_untestably(&self, broker: &str) {
         if let Some(state) = lock(&self.states).get_mut(broker) {
             state.untestable_failure = Some(Instant::now());
+            state.follow_outage();
             self.gauge.set(0);
         }
     }
@@ -243,11 +266,12 @@ impl BrokerStates {
         states
     }
 
-    /// The brokers that the latest attempt did not reach.
-    pub(crate) fn unreachable(&self) -> Vec<String> {
+    /// The latest outage of each broker that has had one.
+    pub(crate) fn outages(&self) -> Vec<(String, Outage)> {
         let states = lock(&self.states);
-        let down = states.iter().filter(|(_, it)| it.is_down());
-        down.map(|(broker, _)| broker.clone()).collect()
+        let all = states.iter();
+        all.filter_map(|(broker, state)| Some((broker.clone(), state.latest_outage?)))
+            .collect()
     }
 
     fn update<T, E>(
@@ -264,6 +288,7 @@ impl BrokerStates {
             }
             state.is_up = Some(result.is_ok());
             state.was_ever_up |= result.is_ok();
+            state.follow_outage();
         }
 
         match result {
@@ -301,6 +326,23 @@ impl BrokerState {
         self.is_up == Some(false) || self.untestable_failure.is_some()
     }
 
+    /// Begins or ends an outage.
+    fn follow_outage(&mut self) {
+        let is_down = self.is_down();
+        match &mut self.latest_outage {
+            Some(outage @ Outage { ended: None, .. }) => {
+                outage.ended = (!is_down).then(Instant::now);
+            }
+            latest if is_down => {
+                *latest = Some(Outage {
+                    began: Instant::now(),
+                    ended: None,
+                });
+            }
+            _ => {}
+        }
+    }
+
     fn is_abandoned(&self) -> bool {
         !self.is_configured
             && self.is_down()
@@ -326,7 +368,8 @@ mod tests {
     const DOWN: &Result<(), ()> = &Err(());
 
     fn brokers() -> BrokerStates {
-        BrokerStates::new(IntGauge::new("up", "up").unwrap())
+        let delivered = IntCounter::new("bytes", "bytes").unwrap();
+        BrokerStates::new(IntGauge::new("up", "up").unwrap(), delivered)
     }
 
     #[tokio::test(start_paused = true)]

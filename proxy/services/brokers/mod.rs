@@ -6,10 +6,11 @@ mod cuts;
 mod health;
 mod limits;
 mod rule_use;
+mod silence;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use cuts::RepeatedCut;
-pub(crate) use health::{BrokerState, BrokerStates};
+pub(crate) use health::{BrokerState, BrokerStates, Outage};
 pub(crate) use limits::{Conflict, protocol_of};
 pub(crate) use rule_use::RuleUse;

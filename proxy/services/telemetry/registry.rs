@@ -156,6 +156,12 @@ impl MetricRegistry {
         }
     }
 
+    /// The counter of the bytes that clients have got.
+    pub(crate) fn forwarded_to_clients(&self) -> IntCounter {
+        let [_, to_client] = &self.forwarded;
+        to_client.clone()
+    }
+
     /// Counts received bytes that were not forwarded, by direction.
     pub(crate) fn lost(&self, bytes: [u64; 2]) {
         for (counter, bytes) in self.lost.iter().zip(bytes) {

@@ -112,7 +112,7 @@ fn expected(flag: &str, selector: &Selector, groups: &[Group]) -> Option<String>
 
 /// The end of a name that looks like the value of a rule. The line may be a copy of a `--limit` or a `--rate`, or a
 /// denial may be meant to expire.
-fn copied_value(selector: &Selector) -> Option<String> {
+pub(crate) fn copied_value(selector: &Selector) -> Option<String> {
     let text = selector.to_string();
     let (name, value) = text.rsplit_once('=')?;
 

@@ -23,6 +23,7 @@ mod warnings;
 
 use gate::protocols::Settings;
 
+pub(crate) use actions::copied_value;
 pub(crate) use limits_file::differs_on_disk;
 pub(crate) use limits_reload::{LimitsFile, LimitsReload};
 pub(crate) use listener::Destination;

@@ -14,11 +14,12 @@ use crate::settings::cli::EarlyExit;
 use crate::settings::cli::subcommands::wanted_address;
 use crate::tools::report::Report;
 use crate::tools::report::collect::Suggestion;
+use crate::tools::report::records::FoundRecords;
 use crate::tools::shared::text::printable;
 use crate::tools::snapshot::{self, Snapshots};
 
 /// A running sizegate.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Instance {
     /// The address of its first listener.
     pub(super) listen: String,
@@ -100,6 +101,11 @@ impl Instance {
 
     pub(crate) fn report(&self, suggestion: Suggestion) -> Result<Report, EarlyExit> {
         self.answer(LiveQuestion::Report(suggestion))
+    }
+
+    /// The first records that match a filter; none without an answer.
+    pub(crate) fn search(&self, filter: &str) -> Option<FoundRecords> {
+        serde_json::from_str(&socket::search(&self.listen, filter).ok()?).ok()
     }
 
     /// Fails if the running sizegate has another version, because the keys may then mean something else.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use policy::{ClientRule, Direction, Mode, Policy, Quota, QuotaKind, RuleLabel, RuleUsage};
 use serde_json::json;
 
+use super::outages;
 use crate::services::Services;
 use crate::services::blocking::{BlockingError, run_blocking};
 use crate::services::brokers::{RepeatedCut, RuleUse};
@@ -13,9 +14,11 @@ use crate::services::traffic::{ProblemKind, ProblemReport};
 use crate::sockets::upstream::BrokerProbes;
 use crate::tools::report::collect::{Suggestion, make_report};
 use crate::tools::report::observed::{Observed, Oversized};
+use crate::tools::report::records::{FoundRecords, MAX_FILTER, MAX_FOUND, MAX_NEWEST};
 use crate::tools::report::{Report, RuleReport};
 use crate::tools::shared::draft::size_text;
 use crate::tools::shared::state_caveats;
+use crate::tools::shared::text::json_text;
 use crate::tools::snapshot;
 
 /// Where the facts come from.
@@ -65,6 +68,16 @@ impl Facts {
         .await
     }
 
+    /// The first records that match a filter, as JSON. The search runs on another thread too.
+    pub(crate) async fn answer_search(self, filter: String) -> Result<String, BlockingError> {
+        run_blocking(move || json_text(&self.search(&filter))).await
+    }
+
+    pub(crate) fn search(&self, filter: &str) -> FoundRecords {
+        let (filter, _) = filter.split_at(filter.floor_char_boundary(MAX_FILTER));
+        FoundRecords::search(&self.services.refusals.records().list(), filter, MAX_FOUND)
+    }
+
     pub(crate) fn report(&self, suggestion: Suggestion) -> Report {
         let settings = self.services.settings.current();
         let mut observed = self.observe(&settings.policy);
@@ -77,7 +90,20 @@ impl Facts {
             let problem = ProblemReport::new(ProblemKind::ShutdownRequested, text);
             observed.problems.insert(0, problem);
         }
-        make_report(observed, &settings, suggestion)
+
+        // Nor has a snapshot these, which say nothing about the traffic.
+        let brokers = &self.services.brokers;
+        let silence = outages::silence(brokers, observed.waiting_logins);
+        if let Some(problem) = silence.filter(|_| observed.is_broker_reachable) {
+            observed.problems.insert(0, problem);
+        }
+        observed.problems.extend(outages::ended(brokers));
+
+        let records = self.services.refusals.records().list();
+        Report {
+            records: Some(FoundRecords::search(&records, "", MAX_NEWEST)),
+            ..make_report(observed, &settings, suggestion)
+        }
     }
 
     pub(crate) fn snapshot(&self) -> String {
@@ -151,9 +177,7 @@ impl Facts {
             let text = format!("{listen} refuses clients; {reason}");
             problems.push(ProblemReport::new(ProblemKind::PortClosed, &text));
         }
-        for broker in brokers.unreachable() {
-            problems.push(ProblemReport::new(ProblemKind::BrokerUnreachable, &broker));
-        }
+        problems.extend(outages::unreachable(brokers));
         for (conflict, age) in rules.conflicts(brokers.limits()) {
             problems.extend((!rules.excuses(&conflict)).then(|| conflict.problem(age)));
         }

@@ -2,6 +2,7 @@
 
 pub(super) mod ask;
 pub(crate) mod facts;
+mod outages;
 #[cfg_attr(any(not(target_os = "linux"), portable), path = "no_socket.rs")]
 pub(crate) mod socket;
 #[cfg(all(test, target_os = "linux", not(portable)))]

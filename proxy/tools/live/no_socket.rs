@@ -22,6 +22,11 @@ pub(super) fn ask_for(_: &str, _: LiveQuestion) -> Result<String> {
     Err(unsupported())
 }
 
+/// Nothing is searched.
+pub(super) fn search(_: &str, _: &str) -> Result<String> {
+    Err(unsupported())
+}
+
 /// Nothing can be found.
 pub(crate) fn find() -> Result<Vec<String>> {
     Err(unsupported())

@@ -20,6 +20,7 @@ use tracing::warn;
 use super::facts::{Facts, LiveQuestion};
 use crate::tools::Site;
 use crate::tools::report::collect::Suggestion;
+use crate::tools::report::records::MAX_FILTER;
 
 /// Opens the socket of the sizegate whose first listener has this address.
 pub(crate) fn bind(listen: &str) -> io::Result<UnixListener> {
@@ -44,9 +45,11 @@ pub(crate) async fn serve_site(listener: UnixListener, user: u32, facts: Facts, 
             .peer_cred()
             .is_ok_and(|peer| may_ask(peer.uid(), user))
         {
-            let json = match request(&mut stream).await {
-                LiveQuestion::Checks => site.clone().answer(facts.clone()).await,
-                question => facts.clone().answer(question).await,
+            let json = match timeout(TIMEOUT, stream.read_u8()).await {
+                Ok(Ok(SEARCH)) => facts.clone().answer_search(filter(&mut stream).await).await,
+                Ok(Ok(CHECKS)) => site.clone().answer(facts.clone()).await,
+                Ok(Ok(byte)) => facts.clone().answer(question(byte)).await,
+                _ => facts.clone().answer(WHOLE_REPORT).await,
             };
             match json {
                 // A caller that does not read its answer loses it.
@@ -57,16 +60,26 @@ pub(crate) async fn serve_site(listener: UnixListener, user: u32, facts: Facts, 
     }
 }
 
-/// What a caller asks for.
-async fn request(stream: &mut tokio::net::UnixStream) -> LiveQuestion {
-    match timeout(TIMEOUT, stream.read_u8()).await {
-        Ok(Ok(WITHOUT_SUGGESTION)) => LiveQuestion::Report(Suggestion::Omitted),
-        Ok(Ok(SNAPSHOT)) => LiveQuestion::Snapshot,
-        Ok(Ok(REFUSALS)) => LiveQuestion::Refusals,
-        Ok(Ok(CHECKS)) => LiveQuestion::Checks,
-        Ok(Ok(LISTENERS)) => LiveQuestion::Listeners,
-        _ => LiveQuestion::Report(Suggestion::Included),
+/// What a caller asks the facts for.
+fn question(byte: u8) -> LiveQuestion {
+    match byte {
+        WITHOUT_SUGGESTION => LiveQuestion::Report(Suggestion::Omitted),
+        SNAPSHOT => LiveQuestion::Snapshot,
+        REFUSALS => LiveQuestion::Refusals,
+        LISTENERS => LiveQuestion::Listeners,
+        _ => WHOLE_REPORT,
     }
+}
+
+/// The rest of a search. Its answer repeats the filter, so the caller notices if that was cut.
+async fn filter(stream: &mut tokio::net::UnixStream) -> String {
+    let mut bytes = Vec::new();
+    _ = timeout(
+        TIMEOUT,
+        stream.take(MAX_FILTER as u64).read_to_end(&mut bytes),
+    )
+    .await;
+    String::from_utf8_lossy(&bytes).into_owned()
 }
 
 pub(super) fn may_ask(caller: u32, user: u32) -> bool {
@@ -79,7 +92,15 @@ fn address(listen: &str) -> io::Result<SocketAddr> {
 
 /// The answer to a question, as JSON.
 pub(super) fn ask_for(listen: &str, question: LiveQuestion) -> io::Result<String> {
-    exchange(listen, question).map_err(|error| match error.kind() {
+    let request: &[u8] = match question {
+        LiveQuestion::Report(Suggestion::Included) => &[],
+        LiveQuestion::Report(Suggestion::Omitted) => &[WITHOUT_SUGGESTION],
+        LiveQuestion::Snapshot => &[SNAPSHOT],
+        LiveQuestion::Refusals => &[REFUSALS],
+        LiveQuestion::Listeners => &[LISTENERS],
+        LiveQuestion::Checks => &[CHECKS],
+    };
+    exchange(listen, request).map_err(|error| match error.kind() {
         // The kernel reports the timeout of a socket as "Resource temporarily unavailable".
         ErrorKind::WouldBlock => {
             let seconds = TIMEOUT.as_secs();
@@ -90,7 +111,12 @@ pub(super) fn ask_for(listen: &str, question: LiveQuestion) -> io::Result<String
     })
 }
 
-fn exchange(listen: &str, question: LiveQuestion) -> io::Result<String> {
+/// The records that match a filter, as JSON.
+pub(super) fn search(listen: &str, filter: &str) -> io::Result<String> {
+    exchange(listen, &[&[SEARCH], filter.as_bytes()].concat())
+}
+
+fn exchange(listen: &str, request: &[u8]) -> io::Result<String> {
     let mut stream = Socket::new(Domain::UNIX, Type::STREAM, None)?;
     // This also limits `connect`, which waits while the queue of a paused sizegate is full.
     stream.set_write_timeout(Some(TIMEOUT))?;
@@ -98,14 +124,7 @@ fn exchange(listen: &str, question: LiveQuestion) -> io::Result<String> {
     stream.connect(&SockAddr::unix(format!("\0{PREFIX}{listen}"))?)?;
 
     // A sizegate of another user closes without reading the request. Then the request fails, or a reset follows.
-    _ = stream.write_all(match question {
-        LiveQuestion::Report(Suggestion::Included) => &[],
-        LiveQuestion::Report(Suggestion::Omitted) => &[WITHOUT_SUGGESTION],
-        LiveQuestion::Snapshot => &[SNAPSHOT],
-        LiveQuestion::Refusals => &[REFUSALS],
-        LiveQuestion::Listeners => &[LISTENERS],
-        LiveQuestion::Checks => &[CHECKS],
-    });
+    _ = stream.write_all(request);
     _ = stream.shutdown(Shutdown::Write);
     let mut json = String::new();
     match stream.take(LONGEST).read_to_string(&mut json) {
@@ -135,6 +154,9 @@ const PREFIX: &str = "sizegate/";
 const WITHOUT_SUGGESTION: u8 = b'-';
 const SNAPSHOT: u8 = b's';
 const REFUSALS: u8 = b'r';
+/// A filter follows this byte.
+const SEARCH: u8 = b'f';
+const WHOLE_REPORT: LiveQuestion = LiveQuestion::Report(Suggestion::Included);
 /// The request of `sizegate verify`.
 const CHECKS: u8 = b'v';
 const LISTENERS: u8 = b'l';

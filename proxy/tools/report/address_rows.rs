@@ -163,6 +163,12 @@ impl<'a> RowWriter<'a> {
         row.load = row
             .is_estimate
             .then(|| sources.load(reporter.observed.covered.hour));
+
+        let all = &reporter.observed.all.sent.hour;
+        let is_quiet = |own: Load| {
+            own.messages < all.messages() / QUIET_PART && own.bytes < all.bytes / QUIET_PART
+        };
+        row.is_quiet = all.messages() > MIN_SAMPLED && row.load.is_some_and(is_quiet);
         Some(row)
     }
 
@@ -246,5 +252,9 @@ fn sum<'a>(estimates: impl Iterator<Item = &'a AddressLoad>) -> Load {
 /// An address with more than this part of the messages or the bytes always has a row. It is well below a tenth, so that
 /// the error of an estimate hides no such address.
 const BUSY_PART: u64 = 32;
+/// About five messages are drawn from this part of the traffic, which is too few for a figure.
+const QUIET_PART: u64 = 100;
+/// Of fewer messages, nearly all are drawn.
+const MIN_SAMPLED: u64 = 512;
 /// More names would not fit a row.
 const MAX_SENDERS: usize = 5;

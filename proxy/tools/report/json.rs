@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::attention::Attention;
 use super::busiest::BusiestNow;
 use super::marks::{Closeness, Enforcement};
+use super::records::FoundRecords;
 use super::search::{FoundBy, Search};
 use super::selector::RowSelector;
 use super::timeline::{SlotReport, TrafficRate};
@@ -57,6 +58,9 @@ pub(crate) struct Report {
     pub(crate) oversized: Vec<OversizedReport>,
     /// At least this many further ones are missing there, because the list is full.
     pub(crate) unlisted_oversized: u64,
+    /// The newest records of refusals. A snapshot has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) records: Option<FoundRecords>,
     /// Whether any client has a user name, so that the others are marked.
     pub(crate) has_users: bool,
     /// Whether the clients are in several vhosts, so that the rows name these.
@@ -162,7 +166,7 @@ pub(crate) struct MessageReport {
     pub(crate) rule: RuleLabel,
     /// The number of messages.
     pub(crate) messages: u64,
-    /// Whether the last ten or more had the same size: the client may be sending one message again and again.
+    /// Whether the last ten or more had the same size, and no different ids: the client may be sending one message again and again.
     pub(crate) is_repeated: bool,
     /// The time since the latest message.
     pub(crate) age_seconds: u64,
@@ -265,7 +269,7 @@ pub(crate) struct OversizedReport {
     /// Whether they are from several clients of the user.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) several_clients: bool,
-    /// The ids of the latest ones that have any, the newest first.
+    /// The ids of the latest ones that have any, the newest first. The views show them only for a snapshot.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) ids: Vec<IdsReport>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -288,15 +292,6 @@ pub(crate) struct IdsReport {
     pub(crate) correlation_id: Option<String>,
     /// The size of this message in bytes.
     pub(crate) size: u64,
-}
-
-impl IdsReport {
-    pub(crate) fn texts(&self) -> impl Iterator<Item = &str> {
-        self.message_id
-            .iter()
-            .chain(&self.correlation_id)
-            .map(String::as_str)
-    }
 }
 
 /// The messages of a user or of a client.
@@ -450,6 +445,9 @@ pub(crate) struct AddressReport {
     /// Marks `load`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_estimate: bool,
+    /// Whether `load` is below 1 % of a sampled site. It then rests on a few messages, and may be far off.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_quiet: bool,
     /// Its figures in each vhost, if it has several.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) by_vhost: Vec<Self>,

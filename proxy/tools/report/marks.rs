@@ -122,9 +122,10 @@ fn standing(way: &GroupDirection) -> Option<Closeness> {
 }
 
 fn enforcement(report: &Report) -> Enforcement {
+    let restricts = |rule: &RuleReport| rule.limit > 0 || rule.rule.is_denial();
     if report.dry_run {
         Enforcement::DryRun
-    } else if report.sent.limit > 0 || report.rules.iter().any(|it| it.limit > 0) {
+    } else if report.sent.limit > 0 || report.rules.iter().any(restricts) {
         Enforcement::Enforced
     } else {
         Enforcement::NoLimits

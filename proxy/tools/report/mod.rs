@@ -12,6 +12,8 @@
 //! | `selector` | writes the selector of a client or a user, for the operator to copy |
 //! | `recency` | tells the problems and refusals that are happening from those that have ended |
 //! | `search` | decides by which names a filter finds each row |
+//! | `wanted` | compares these names with what was typed |
+//! | `records` | searches the records of refusals |
 //! | `timeline` | makes the rates and the slots of the report |
 
 mod address_rows;
@@ -23,10 +25,12 @@ pub(super) mod links;
 pub(super) mod marks;
 pub(super) mod observed;
 mod recency;
+pub(super) mod records;
 mod roster;
 mod rows;
 pub(super) mod search;
 pub(super) mod selector;
 pub(super) mod timeline;
+pub(super) mod wanted;
 
 pub(crate) use json::*;

@@ -39,6 +39,7 @@ fn of_problem(
         // The bytes of a client still wait after its rate has been changed.
         _ if episode.has_backlog => Recency::Now,
         Some(Outdated::RuleDeleted) => Recency::Ended,
+        _ if problem.kind == ProblemKind::BrokerWasUnreachable => Recency::Ended,
         _ if problem.is_lasting() => Recency::Now,
         _ if RECORDED_ONCE.contains(&problem.kind) => Recency::Recent,
         // The new limit may delay the client too, which is recorded only up to a minute later.

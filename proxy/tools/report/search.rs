@@ -6,9 +6,9 @@
 //! A term is written like a selector, as `user:sensor` or `peer:10.0.0.1`. All other words have the kind `text`. Many
 //! rows have the same terms, such as those of all clients of a user, so each list of terms is stored once.
 //!
-//! A filter for a client leaves the figures of its user's row unchanged. A filter for a vhost shows only that vhost's
-//! part of a user or an address. No filter changes a rule's figures, the timeline's totals, or the number of messages
-//! that another default would refuse.
+//! An address finds no user or client, because their figures cover other addresses too. A filter for a client leaves
+//! the figures of its user's row unchanged. A filter for a vhost shows only that vhost's part of a user or an address.
+//! No filter changes a rule's figures, the timeline's totals, or the number of messages that another default would refuse.
 
 use std::collections::{BTreeSet, HashMap};
 use std::hash::Hash;
@@ -22,7 +22,9 @@ use super::links::linked;
 use super::marks::NO_USER;
 use super::roster::{Member, Roster};
 use super::timeline::BusyLists;
-use super::{AddressReport, ClientName, GroupReport, IdsReport, MessageReport, Report, RuleReport};
+use super::{
+    AddressReport, ClientName, GroupReport, MessageReport, OversizedReport, Report, RuleReport,
+};
 use crate::services::traffic::ProblemReport;
 
 /// Indexes into [`Search::terms`]. A row with parts for its vhosts has only its own name, and its parts have the rest.
@@ -65,9 +67,7 @@ pub(super) fn index_rows(report: &mut Report) {
         common: HashMap::new(),
     };
 
-    let rows = by_client.iter().zip(&names);
-    let of_clients = rows.map(|(row, names)| indexer.add([names.clone(), addresses(row, report)]));
-    let of_clients = Vec::from_iter(of_clients);
+    let of_clients = Vec::from_iter(names.iter().map(|names| indexer.add([names.clone()])));
     indexer.index_events(report, &by_client);
     indexer.index_users(report);
     indexer.index_addresses(report, &by_client);
@@ -138,8 +138,7 @@ impl<'a> Indexer<'a> {
     fn index_events(&mut self, report: &mut Report, clients: &[GroupReport]) {
         let mut refused = grouped(clients, |row| &row.refusals);
         for (at, entry) in report.oversized.iter_mut().enumerate() {
-            let ids = terms("text", entry.ids.iter().flat_map(IdsReport::texts));
-            entry.found_by = self.add([of_message(&entry.message), ids.collect()]);
+            entry.found_by = self.add([of_message(&entry.message)]);
             entry
                 .found_by
                 .extend(self.add_clients(refused.remove(&at).unwrap_or_default()));
@@ -165,47 +164,24 @@ impl<'a> Indexer<'a> {
     }
 
     fn index_users(&mut self, report: &mut Report) {
-        let mut sent_to = HashMap::<_, Vec<_>>::new();
-        for row in address_parts(&report.by_address) {
-            for user in &row.users {
-                sent_to.entry(user).or_default().push(row);
-            }
-        }
-
-        let mut users = std::mem::take(&mut report.by_user);
-        for user in &mut users {
-            let sent_to = sent_to.get(&user.name).map_or(&[][..], Vec::as_slice);
+        for user in &mut report.by_user {
             for part in &mut user.by_vhost {
-                part.found_by = self.of_user(part, sent_to, report);
+                part.found_by = self.of_user(part, &report.oversized);
             }
             user.found_by = match user.by_vhost.is_empty() {
-                true => self.of_user(user, sent_to, report),
+                true => self.of_user(user, &report.oversized),
                 false => self.add([terms(Kind::User, [&user.name]).collect()]),
             };
         }
-        report.by_user = users;
     }
 
-    fn of_user(
-        &mut self,
-        user: &GroupReport,
-        sent_to: &[&AddressReport],
-        report: &Report,
-    ) -> FoundBy {
-        let sent_to = sent_to
-            .iter()
-            .filter(|row| is_in(&row.vhosts, &user.vhosts));
+    fn of_user(&mut self, user: &GroupReport, oversized: &[OversizedReport]) -> FoundBy {
+        // A refused client may have lost its row.
+        let refused = linked(oversized, &user.refusals);
         let mut own = names(user);
-        own.extend(addresses(user, report));
-        own.extend(terms(Kind::Address, sent_to.map(|row| &row.address)));
-        own.extend(
-            linked(&report.oversized, &user.refusals).flat_map(|entry| of_message(&entry.message)),
-        );
+        own.extend(refused.flat_map(|entry| of_name(&entry.message.client)));
 
         let clients = self.clients_in(&user.name, &user.vhosts);
-        for (_, client) in &clients {
-            own.extend(largest_addresses(client));
-        }
         let clients = clients.iter().map(|(at, _)| *at).collect();
         [self.add([own]), self.add_clients(clients)].concat()
     }
@@ -431,7 +407,8 @@ fn is_in(own: &BTreeSet<String>, other: &BTreeSet<String>) -> bool {
     }
 }
 
-fn names(row: &GroupReport) -> Terms {
+/// The own names of a user or a client.
+pub(crate) fn names(row: &GroupReport) -> Terms {
     let mut names = of_client(
         &row.name,
         [row.user.as_ref(), row.client.as_ref(), None],
@@ -439,18 +416,6 @@ fn names(row: &GroupReport) -> Terms {
     );
     names.extend(terms(Kind::Vhost, &row.vhosts).chain(terms(Kind::Group, &row.group)));
     names
-}
-
-fn addresses(row: &GroupReport, report: &Report) -> Terms {
-    let refused = linked(&report.oversized, &row.refusals).map(|entry| &entry.message.address);
-    terms(Kind::Address, refused)
-        .chain(largest_addresses(row))
-        .collect()
-}
-
-fn largest_addresses(row: &GroupReport) -> impl Iterator<Item = String> {
-    let largest = [&row.sent.largest_address, &row.received.largest_address];
-    terms(Kind::Address, largest.into_iter().flatten())
 }
 
 /// The indexes of the clients, by each of their keys.
@@ -509,7 +474,7 @@ fn of_client(
         .collect()
 }
 
-fn terms(
+pub(super) fn terms(
     kind: impl std::fmt::Display,
     values: impl IntoIterator<Item: std::fmt::Display>,
 ) -> impl Iterator<Item = String> {

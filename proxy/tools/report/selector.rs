@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::services::names::ClientKey;
 use crate::services::selector::{common_name, is_attribute, selector};
 use crate::services::traffic::Note;
+use crate::settings::config::copied_value;
 use crate::tools::shared::draft::shell_word;
 
 /// Each variant is a key of a row.
@@ -105,7 +106,9 @@ impl<'a> SelectorWriter<'a> {
 fn written(names: &[(SelectorKind, Option<&str>)], objection: Option<&str>) -> RowSelector {
     let parts = names.iter().filter_map(|&(kind, name)| {
         let noun = if kind == Client { " id" } else { "" };
-        let part = selector(kind, name?).and_then(without_commands);
+        let part = selector(kind, name?)
+            .and_then(without_commands)
+            .and_then(without_value);
         Some(part.map_err(|fault| format!("Its {kind}{noun} {fault}.")))
     });
     match (parts.collect::<Result<Vec<_>, _>>(), objection) {
@@ -120,6 +123,15 @@ fn without_commands(selector: String) -> Result<String, &'static str> {
     match selector.contains(['$', '`', ';', '&', '|', '<', '>', '(', ')', '!']) {
         true => Err("has a character that could make a shell run a command"),
         false => Ok(selector),
+    }
+}
+
+/// `--deny` takes a name such as `node=1h` for a mistake.
+fn without_value(selector: String) -> Result<String, &'static str> {
+    let parsed = policy::selectors(&selector).unwrap_or_default();
+    match parsed.iter().find_map(copied_value) {
+        Some(_) => Err("ends like the size, rate or duration of a rule"),
+        None => Ok(selector),
     }
 }
 
@@ -144,6 +156,9 @@ fn vhost_names(note: &Note, mqtt_vhost: VhostSource) -> impl Iterator<Item = &st
         .chain(further.filter(move |_| has_several))
 }
 
+/// What to do without a selector. `top/page/details.js` has the same words.
+pub(crate) const INSTEAD: &str =
+    "Use another name, a pattern with * or its IP address, and check the rule with sizegate plan.";
 const NO_ID: &str =
     "It has no client id of its own, and other clients may share its user and its IP address.";
 const SHARED_ID: &str =

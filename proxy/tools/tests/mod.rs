@@ -10,6 +10,7 @@ mod loops;
 mod mixed_sites;
 mod random_sites;
 mod restarts;
+mod searches;
 mod selectors;
 pub(crate) mod site;
 mod times;

@@ -3,10 +3,12 @@
 use std::collections::HashMap;
 use std::time::{Duration, UNIX_EPOCH};
 
-use gate::Meter;
-use policy::{AddressSyntax, Direction, JudgedMessage, Verdict, VerdictKind};
+use gate::{Meter, Refusal, RefusalReason};
+use policy::{Action, AddressSyntax, Direction, JudgedMessage, Verdict, VerdictKind};
 use tokio::time::{Instant, advance};
 
+use crate::services::names::ConnectionFields;
+use crate::services::telemetry::{RefusalEvent, RefusalRemarks};
 use crate::services::traffic::tests::fields_of;
 use crate::services::traffic::{ConnectionTraffic, ProblemKind};
 use crate::tools::report::Report;
@@ -91,6 +93,20 @@ impl TestSite {
                 Verdict::WouldDeny(_) => VerdictKind::WouldDeny,
             };
             meter.message(direction, verdict, size);
+            if verdict != VerdictKind::Allowed {
+                let refusal = Refusal {
+                    reason: RefusalReason::Size,
+                    direction,
+                    verdict,
+                    action: Action::Reject,
+                    address: Some(address.to_owned()),
+                    size,
+                    limit: limit.size.0,
+                    rule: limit.rule.clone(),
+                    ids: Default::default(),
+                };
+                record(&self.node, &fields, refusal);
+            }
             if verdict != VerdictKind::Allowed || !meter.is_small(direction, size.max(1)) {
                 let message = JudgedMessage {
                     has_copies: false,
@@ -108,6 +124,12 @@ impl TestSite {
         facts.services.metrics.protocol("mqtt").add_turn(&meter);
         traffic.add(connection, &meter, || fields);
         traffic.add_samples(connection, || fields);
+    }
+
+    /// Lists and records a refusal without a connection.
+    pub(crate) fn refuse(&self, fields: &ConnectionFields<'_>, refusal: Refusal) {
+        self.node.0.services.traffic.refused(fields, &refusal);
+        record(&self.node, fields, refusal);
     }
 
     pub(crate) fn disconnect(&mut self, names: [&str; 3]) {
@@ -168,6 +190,11 @@ impl TestSite {
     pub(crate) fn report(&self) -> Report {
         self.node.0.report(Suggestion::Omitted)
     }
+}
+
+fn record(Node(facts): &Node, fields: &ConnectionFields<'_>, refusal: Refusal) {
+    let event = RefusalEvent::Refused(refusal, RefusalRemarks::default());
+    facts.services.refusals.add(Instant::now(), fields, event);
 }
 
 pub(crate) fn on_paused_clock<T>(test: impl Future<Output = T>) -> T {

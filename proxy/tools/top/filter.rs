@@ -1,65 +1,118 @@
 //! Compares a filter with the terms that [`search`](crate::tools::report::search) has given to each row.
 //!
-//! `page/terms.js` and `page/filter.js` do that in a browser. `tests/page/filter.mjs` requires the same rows of both.
+//! `page/filter.js` does that in a browser. `tests/page/filter.mjs` requires the same rows of both.
 
-use std::net::IpAddr;
+use std::collections::HashMap;
 
-use ipnet::IpNet;
-use policy::Direction;
+use policy::{Direction, SelectorKind};
 
 use crate::tools::report::attention::Attention;
-use crate::tools::report::search::{FoundBy, selectors, split_selector};
+use crate::tools::report::search::{FoundBy, names};
 use crate::tools::report::timeline::{BusyLists, BusyReport};
+use crate::tools::report::wanted::{Match, TermList, Wanted};
 use crate::tools::report::{AddressReport, GroupReport, OtherRefusal, Report};
-use crate::tools::shared::text::AFTER_USER;
 
 /// A filter, applied to one report. An empty one keeps all rows.
 #[derive(Debug)]
 pub(super) struct Filter<'a> {
     report: &'a Report,
-    /// In capitals, which unlike small letters do not depend on their place in a word.
-    selectors: Vec<String>,
-    /// For each selector, whether it matches each list of terms.
-    hits: Vec<Vec<bool>>,
+    wanted: Wanted,
+    /// For each text of the filter, how well it matches each list of terms.
+    hits: HashMap<String, Vec<Match>>,
+}
+
+/// A table with the traffic of each name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum TrafficTable {
+    Users,
+    Clients,
+    Addresses,
+}
+
+impl TrafficTable {
+    /// As in the report's `full_tables`.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Users => "users",
+            Self::Clients => "clients",
+            Self::Addresses => "addresses",
+        }
+    }
 }
 
 impl<'a> Filter<'a> {
     pub(super) fn new(report: &'a Report, text: &str) -> Self {
-        // A name may be copied from the screen.
-        let text = text.replace(AFTER_USER, " ");
-        let selectors = match &*unquoted(text.trim()) {
-            "" => Vec::new(),
-            text => selectors(&text.to_uppercase()),
-        };
-        let hits = selectors.iter().map(|selector| {
-            let lists = report.search.terms.iter();
-            lists
-                .map(|terms| terms.iter().any(|term| matches(selector, term)))
-                .collect()
+        let wanted = Wanted::new(text);
+        let lists = report.search.terms.iter().filter(|_| !wanted.is_empty());
+        let lists = Vec::from_iter(lists.map(TermList::new));
+        let hits = wanted.texts().map(|text| {
+            let matches = lists.iter().map(|terms| terms.best(text));
+            (text.clone(), matches.collect())
         });
         Self {
             report,
             hits: hits.collect(),
-            selectors,
+            wanted,
         }
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.selectors.is_empty()
-    }
-
-    /// Whether a part of the filter asks for this text.
-    pub(super) fn names(&self, text: &str) -> bool {
-        let term = format!("text:{text}");
-        self.selectors
-            .iter()
-            .any(|selector| matches(selector, &term))
+        self.wanted.is_empty()
     }
 
     pub(super) fn keeps(&self, found_by: &[usize]) -> bool {
-        self.hits
-            .iter()
-            .all(|hits| found_by.iter().any(|&at| hits.get(at) == Some(&true)))
+        self.compare(found_by, &[]) != Match::Missing
+    }
+
+    /// How well it matches a row with these lists of terms, and with some further terms.
+    pub(super) fn compare(&self, found_by: &[usize], further: &[String]) -> Match {
+        let further = TermList::new(further);
+        self.wanted.judge(|text| {
+            let hits = self.hits.get(text).map_or(&[][..], Vec::as_slice);
+            let listed = found_by.iter().filter_map(|&at| hits.get(at).copied());
+            listed.fold(further.best(text), Match::max)
+        })
+    }
+
+    /// How well it matches the own names of a user or a client. Only then are the row's figures those that it asks for.
+    pub(super) fn own_match(&self, row: &GroupReport) -> Match {
+        match self.is_empty() {
+            true => Match::Exact,
+            false => self.wanted.compare(names(row)),
+        }
+    }
+
+    /// How well it matches the name or the vhost of an address.
+    pub(super) fn address_match(&self, row: &AddressReport) -> Match {
+        let vhosts = row.vhosts.iter().map(|it| (SelectorKind::Vhost, it));
+        let own = vhosts.chain([(SelectorKind::Address, &row.address)]);
+        self.wanted
+            .compare(own.map(|(kind, name)| format!("{kind}:{name}")))
+    }
+
+    /// The first table with the best match of a row's own names.
+    pub(super) fn best_table(&self) -> TrafficTable {
+        let report = self.report;
+        let best_of = |rows| {
+            self.groups(rows)
+                .into_iter()
+                .map(|row| self.own_match(row))
+                .max()
+        };
+        let addresses = self.addresses(&report.by_address).into_iter();
+        let of_addresses = addresses.map(|row| self.address_match(row)).max();
+        let users = report
+            .has_users
+            .then(|| (TrafficTable::Users, best_of(&report.by_user)));
+        let others = [
+            (TrafficTable::Clients, best_of(&report.by_client)),
+            (TrafficTable::Addresses, of_addresses),
+        ];
+
+        // Of equal ones, `max_by_key` returns the last.
+        let tables = users.into_iter().chain(others).rev();
+        let best = tables.max_by_key(|(_, best)| best.unwrap_or(Match::Missing));
+        best.map_or(TrafficTable::Clients, |(table, _)| table)
     }
 
     /// The kept rows of a table whose terms are listed beside it.
@@ -120,7 +173,7 @@ impl<'a> Filter<'a> {
         // The name is that of a user, or of its only client with such messages.
         let rows = self.report.by_user.iter().chain(&self.report.by_client);
         let named = Vec::from_iter(rows.filter(|row| row.name == sender.name));
-        let is_found = self.finds("user", &sender.name) && self.selectors.len() == 1
+        let is_found = self.wanted.compare([format!("user:{}", sender.name)]) != Match::Missing
             || named.iter().any(|row| self.keeps(&row.found_by));
 
         match named
@@ -143,95 +196,4 @@ impl<'a> Filter<'a> {
             None => 0,
         }
     }
-
-    /// The kept addresses that it finds by their own name, and not by that of a sender.
-    pub(super) fn named_addresses(&self) -> Vec<&'a AddressReport> {
-        let mut kept = self.addresses(&self.report.by_address);
-        kept.retain(|row| self.finds("address", &row.address));
-        kept
-    }
-
-    /// Whether it finds the id or the IP address of a client.
-    pub(super) fn names_client(&self) -> bool {
-        self.report.by_client.iter().any(|row| {
-            self.finds("text", &row.name)
-                || self.finds("peer", &row.from)
-                || row.client.iter().any(|id| self.finds("client", id))
-        })
-    }
-
-    /// Whether it finds the name or a vhost of a user.
-    pub(super) fn names_user(&self) -> bool {
-        self.report.by_user.iter().any(|row| {
-            self.finds("user", &row.name)
-                || row.vhosts.iter().any(|vhost| self.finds("vhost", vhost))
-        })
-    }
-
-    fn finds(&self, kind: &str, value: &str) -> bool {
-        self.selectors
-            .iter()
-            .any(|selector| matches(selector, &format!("{kind}:{value}")))
-    }
-}
-
-/// The details show a selector as a shell's word, and it is copied with its quotation marks.
-fn unquoted(text: &str) -> String {
-    let between = |mark| text.strip_circumfix(mark, mark);
-    match between('\'').or(between('"')) {
-        None | Some("") => text.to_owned(),
-        Some(inner) => inner.replace(r"'\''", "'"),
-    }
-}
-
-/// Plain text matches any part of a term. A selector or a pattern has to match all of it, as in a rule.
-fn matches(selector: &str, term: &str) -> bool {
-    // A name may contain the separator that a filter has lost.
-    let term = term.replace(AFTER_USER, " ").to_uppercase();
-    let (kind, value) = term.split_once(':').unwrap_or_default();
-    let pattern = match split_selector(selector) {
-        None if value.contains(selector) => return true,
-        None => selector,
-        // A name such as `user:7`, or the start of a pasted rule.
-        Some(_) if value.contains(selector) && (kind != "TEXT" || selector.contains('=')) => {
-            return true;
-        }
-        Some((wanted, pattern)) if wanted == kind => pattern,
-        // It may be a pasted rule with its size.
-        Some(_) => return value.ends_with(selector),
-    };
-
-    match kind {
-        "PEER" if pattern.contains('/') => {
-            match (pattern.parse::<IpNet>(), value.parse::<IpAddr>()) {
-                (Ok(network), Ok(address)) => network.contains(&address),
-                _ => pattern == value,
-            }
-        }
-        "ADDRESS" | "VHOST" => {
-            let pattern = pattern.replace("%2F", "/");
-            let parent = pattern.strip_suffix("/#").or(pattern.strip_suffix(".#"));
-            let fits = |pattern: &str| {
-                fits(
-                    &pattern.replace(['#', '+'], "*"),
-                    &value.replace("%2F", "/"),
-                )
-            };
-            fits(&pattern) || parent.is_some_and(fits)
-        }
-        _ => fits(pattern, value),
-    }
-}
-
-/// Whether a pattern matches a whole text. `*` stands for any characters.
-fn fits(pattern: &str, text: &str) -> bool {
-    let mut pieces = pattern.split('*');
-    let rest = pieces.next().and_then(|start| text.strip_prefix(start));
-    let Some(end) = pieces.next_back() else {
-        return rest == Some("");
-    };
-
-    let rest =
-        rest.and_then(|rest| pieces.try_fold(rest, |rest, piece| Some(rest.split_once(piece)?.1)));
-    rest.is_some_and(|rest| rest.ends_with(end))
 }

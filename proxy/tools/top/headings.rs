@@ -45,7 +45,7 @@ pub(super) const VHOST: Heading = Heading::text("Vhost");
 pub(super) const ADDRESS: Heading = Heading::text("Address");
 pub(super) const MESSAGE_ID: Heading = Heading::text("Message id");
 pub(super) const CORRELATION_ID: Heading = Heading::text("Correlation id");
-pub(super) const OTHER_IDS: Heading = Heading::text("Other ids");
+pub(super) const TIME: Heading = Heading::text("Time");
 pub(super) const RULE: Heading = Heading::text("Rule");
 pub(super) const RESULT: Heading = Heading::text("Result");
 pub(super) const PROBLEM: Heading = Heading::text("Problem");
@@ -73,13 +73,14 @@ const MEANINGS: [(&[Heading], &str); 15] = [
 ];
 
 #[rustfmt::skip]
-const MARKS: [(&str, &str); 9] = [
+const MARKS: [(&str, &str); 10] = [
     ("0, but near", "a message of the last 35 days reached 80 % (too low: over 100 %)"),
     ("ended", "it has not happened for over two minutes, but stays listed for an hour"),
     ("at most", "includes messages that a rule may allow"),
     ("≥, at least", "may be too low: a table was full, or small messages are sampled"),
     ("since reload", "messages over the default from before the reload are missing"),
     ("-", "no such message in this time"),
+    ("<1%", "a share of all sent messages and bytes that is too small to estimate"),
     ("cam/…", "several addresses with this beginning, or a name that is cut"),
     ("(no user)", "no user name; (unverified user) is one that no broker has checked"),
     ("Ki, Mi, k, M", "1024 and 1024² bytes, a thousand and a million; all rounded up"),

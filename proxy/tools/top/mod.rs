@@ -56,10 +56,17 @@ pub(crate) fn show(args: &TopArgs) -> Result<(), EarlyExit> {
 }
 
 /// Prints a report, or draws it until the user quits.
-fn present(args: &TopArgs, report: Report, instance: Option<Instance>) -> Result<(), EarlyExit> {
+fn present(
+    args: &TopArgs,
+    mut report: Report,
+    instance: Option<Instance>,
+) -> Result<(), EarlyExit> {
     let filter = args.filter.as_deref().unwrap_or_default();
     let is_dumb = std::env::var_os("TERM").is_some_and(|name| name == "dumb");
     if args.once || is_dumb || !stdin().is_terminal() || !stdout().is_terminal() {
+        let instance = instance.filter(|_| !filter.trim().is_empty());
+        let found = instance.and_then(|instance| instance.search(filter.trim()));
+        report.records = found.or(report.records);
         return Err(EarlyExit::done(everything(&report, filter).join("\n")));
     }
     terminal::run(Screen::new(report, filter, SystemTime::now()), instance)

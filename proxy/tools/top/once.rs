@@ -6,7 +6,9 @@ use super::headings::{
     WATCHED, legend,
 };
 use super::query::{Query, Sort};
-use super::tables::{Listing, Row, TableScope, headline, limits, problems, timeline, traffic};
+use super::tables::{
+    Listing, Row, TableScope, headline, limits, problems, records, timeline, traffic,
+};
 use crate::tools::report::Report;
 use crate::tools::report::marks::WITHHELD;
 use crate::tools::shared::draft::size_text;
@@ -17,6 +19,7 @@ pub(crate) fn everything(report: &Report, filter: &str) -> Vec<String> {
         report,
         query: &Query::new(filter, Sort::Bytes),
         filter: Filter::new(report, filter),
+        found: None,
         limit: size_text,
         is_printed: true,
     };
@@ -43,8 +46,10 @@ pub(crate) fn everything(report: &Report, filter: &str) -> Vec<String> {
         (slots, ALL),
     ];
 
+    let records = records::records(scope);
     let mut all = troubles
         .iter()
+        .chain([&records])
         .chain(others.iter().map(|(listing, _)| listing));
     let note = match !scope.filter.is_empty() && all.all(|listing| listing.rows.is_empty()) {
         true => Some(scope.no_match()),
@@ -54,10 +59,14 @@ pub(crate) fn everything(report: &Report, filter: &str) -> Vec<String> {
     let mut sections = vec![vec![headline(report)]];
     sections.extend(troubles.iter().map(|it| table(it).lines(ALL)));
     sections.extend(note);
+    // A search for an id finds nothing else, so it needs to know which records exist even if none matches.
+    if !records.rows.is_empty() || !scope.filter.is_empty() && records.total.is_some() {
+        sections.extend(records.caveat.clone().map(|caveat| vec![caveat]));
+        sections.push(section(&records, ALL));
+    }
     for (listing, most) in &others {
-        let mut lines = table(listing).lines(*most);
-        lines.extend(listing.total.clone());
-        sections.push(lines);
+        sections.extend(listing.caveat.clone().map(|caveat| vec![caveat]));
+        sections.push(section(listing, *most));
     }
     sections.extend(busiest_addresses(scope, Sort::Messages));
     sections.extend(busiest_addresses(scope, Sort::Bytes));
@@ -85,6 +94,12 @@ fn busiest_addresses(scope: &TableScope<'_>, sort: Sort) -> Option<Vec<String>> 
     listing.title.insert_str(0, "BUSIEST ");
     listing.printed = vec![ESTIMATED_MESSAGES, ESTIMATED_BYTES, VHOST, ADDRESS, USERS];
     Some(table(&listing).lines(PRINTED_BUSIEST))
+}
+
+fn section(listing: &Listing<'_>, most: usize) -> Vec<String> {
+    let mut lines = table(listing).lines(most);
+    lines.extend(listing.total.clone());
+    lines
 }
 
 fn table(listing: &Listing<'_>) -> TitledTable {

@@ -6,7 +6,7 @@ use std::env::var_os;
 use std::io::{self, IsTerminal, Stdout, stdin, stdout};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 use std::thread::{sleep, spawn};
 use std::time::{Duration, SystemTime};
 
@@ -35,6 +35,7 @@ use super::screen::Screen;
 use crate::tools::live::ask::Instance;
 use crate::tools::report::Report;
 use crate::tools::report::collect::Suggestion;
+use crate::tools::report::records::FoundRecords;
 
 enum Input {
     Typed(Vec<Typed>),
@@ -43,6 +44,7 @@ enum Input {
     Closed,
     /// None if sizegate has not answered.
     Answer(Option<Box<Report>>),
+    Found(Box<FoundRecords>),
     Signal(i32),
 }
 
@@ -63,10 +65,12 @@ pub(super) fn run(screen: Screen, instance: Option<Instance>) -> io::Result<()> 
                 _ = keys.send(Input::Closed);
             }
         });
+        let (searches, filters) = channel();
         if let Some(instance) = instance {
+            keep_searching(instance.clone(), filters, sender.clone());
             keep_asking(instance, sender.clone());
         }
-        interact(&mut terminal, screen, &inputs)
+        interact(&mut terminal, screen, &inputs, &searches)
     });
     has_ended.store(true, Relaxed);
 
@@ -84,6 +88,7 @@ fn interact(
     terminal: &mut FullScreen,
     mut screen: Screen,
     inputs: &Receiver<Input>,
+    searches: &Sender<String>,
 ) -> io::Result<Option<i32>> {
     let parent = getppid();
     loop {
@@ -93,6 +98,10 @@ fn interact(
         }
 
         terminal.draw(&mut screen)?;
+        if let Some(filter) = screen.next_search() {
+            _ = searches.send(filter);
+        }
+
         match inputs.recv_timeout(REDRAW) {
             Ok(Input::Typed(all)) => {
                 for typed in &all {
@@ -111,6 +120,7 @@ fn interact(
             Ok(Input::Answer(report)) => {
                 screen.update(report.map(|boxed| *boxed), SystemTime::now())
             }
+            Ok(Input::Found(found)) => screen.show_found(*found),
             Ok(Input::Signal(signal)) => return Ok(Some(signal)),
             Ok(Input::Resized) | Err(_) => {}
         }
@@ -181,6 +191,18 @@ fn keep_asking(instance: Instance, sender: SyncSender<Input>) {
             let report = instance.report(Suggestion::Omitted).ok().map(Box::new);
             if sender.send(Input::Answer(report)).is_err() {
                 return;
+            }
+        }
+    });
+}
+
+fn keep_searching(instance: Instance, filters: Receiver<String>, sender: SyncSender<Input>) {
+    spawn(move || {
+        while let Ok(filter) = filters.recv() {
+            // The user may have typed on during the last search.
+            let filter = filters.try_iter().last().unwrap_or(filter);
+            if let Some(found) = instance.search(&filter) {
+                _ = sender.send(Input::Found(Box::new(found)));
             }
         }
     });

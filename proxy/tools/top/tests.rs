@@ -17,7 +17,7 @@ pub(crate) fn facts(listen: &str) -> Facts {
     }
 }
 
-pub(super) fn refusal(address: &str) -> gate::Refusal {
+pub(crate) fn refusal(address: &str) -> gate::Refusal {
     gate::Refusal {
         reason: gate::RefusalReason::Size,
         direction: policy::Direction::ToBroker,

@@ -48,6 +48,8 @@ pub(super) fn check(problem: &ProblemReport, settings: &Settings) -> Option<Chec
         // These follow from a rate or a connection limit.
         Delayed | WouldDelay | Held | WouldHold | ReadAheadFull | ReadAheadWouldFill
         | HoldExpired | EndedWhileDelayed | RateRefused | RateWouldRefuse => None,
+        // Only the views list these.
+        BrokerWasUnreachable | LoginsUnanswered => None,
         // These are derived from facts that have checks of their own.
         BrokerLimitBelowRule | BrokerRefusedMessage | BrokerCutMessage | BrokerUnreachable
         | PortClosed | ShutdownRequested | LimitsDiffer | DryRun | Other(_) => None,

@@ -95,6 +95,11 @@ pub(crate) enum ProblemKind {
     BrokerCutMessage,
     #[strum(to_string = "broker unreachable")]
     BrokerUnreachable,
+    /// A kind of its own, because a script may take each `broker unreachable` for a present outage.
+    #[strum(to_string = "broker was unreachable")]
+    BrokerWasUnreachable,
+    #[strum(to_string = "logins get no answer")]
+    LoginsUnanswered,
     #[strum(to_string = "port closed")]
     PortClosed,
     #[strum(to_string = "shutdown requested")]

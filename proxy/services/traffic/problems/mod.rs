@@ -129,7 +129,7 @@ pub(crate) struct ProblemReport {
     /// The bytes of a delayed client that wait in sizegate now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) waiting_bytes: Option<u64>,
-    /// The time since it last happened.
+    /// The time since it last happened, or since a present outage began.
     pub(crate) age_seconds: u64,
     /// The node that has had it, if the facts are from snapshots.
     #[serde(default, skip_serializing_if = "Option::is_none")]

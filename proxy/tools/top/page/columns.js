@@ -4,7 +4,7 @@
 /** @import { Address, Attention, Group, GroupWay, Message, Report } from "./report.js" */
 /** @import { Column } from "./table.js" */
 import { joined, note, quiet, tag } from "./dom.js";
-import { isFiltered } from "./filter.js";
+import { isExact, isFiltered } from "./filter.js";
 import { cellOf } from "./table.js";
 import { clientLink, nameLink, partyLink, view } from "./view.js";
 import { ago, byteRate, bytes, capitalized, clientText, count, counted, limitText, listed, messageRate, period, sizeBeside } from "./words.js";
@@ -116,6 +116,9 @@ export const atLeast = isLowerBound => isLowerBound
 export const estimate = (figure, text) => figure === undefined ? "–"
   : `≈ ${text(figure).replace(/[\d,.]+/, digits => count(Number(Number(digits.replaceAll(",", "")).toPrecision(2))))}`;
 
+/** Stands for an estimate from too few messages. */
+export const QUIET_SHARE = "< 1 %";
+
 /** @type {(row: object) => Content} */
 const severalMark = row => "several_clients" in row && quiet(" (several clients)");
 
@@ -213,15 +216,15 @@ export function groupColumns(report, way = view.way) {
 }
 
 /**
- * The sums of the rows that the filter has kept.
- * @type {(report: Report, rows: Group[]) => Content}
+ * The sums of the rows that the filter has kept, if they count only what it asks for.
+ * @type {(report: Report, name: string, rows: Group[]) => Content}
  */
-export function totalOf(report, rows) {
+export function totalOf(report, name, rows) {
   const { way, span } = view;
   /** @param {(traffic: Group["sent"]) => number} figure */
   const sum = figure => rows.reduce((total, row) => total + figure(row[way]), 0);
-  const bound = rows.some(row => row.is_lower_bound[span]) ? "at least " : "";
-  return isFiltered() && rows.length > 0 && note(`Total of these rows: ${bound}${bytes(sum(traffic => traffic[span].bytes))} ${way} in `
+  const bound = report.full_tables.includes(name) || rows.some(row => row.is_lower_bound[span]) ? "at least " : "";
+  return isFiltered() && rows.length > 0 && rows.every(isExact) && note(`Total of these rows: ${bound}${bytes(sum(traffic => traffic[span].bytes))} ${way} in `
     + `${counted(sum(traffic => traffic[span].messages), "message")} ${period(report, span)}. `
     + `Their rate is now ${byteRate(sum(traffic => traffic.bytes_per_second))}.`);
 }

@@ -5,16 +5,21 @@
 /** @import { Group, Oversized, Problem, Report } from "./report.js" */
 /** @import { View } from "./view.js" */
 /** @import { ClientNames, Span } from "./words.js" */
-import { SENDERS, SHARE, atLeast, estimate, groupColumns, groupKey } from "./columns.js";
+import { QUIET_SHARE, SENDERS, SHARE, atLeast, estimate, groupColumns, groupKey } from "./columns.js";
 import { byId, copyText, joined, note, quiet, render, tag } from "./dom.js";
 import { rowsAt } from "./filter.js";
 import { RULE_FACTS } from "./limits.js";
+import { namesOf, recordTable } from "./records.js";
 import { problemTable, refusalTable } from "./refusals.js";
+import { RecordSearch } from "./search.js";
 import { cellOf, table } from "./table.js";
 import { clientName, nameLink, view } from "./view.js";
 import { SAMPLED, ago, byteRate, bytes, capitalized, count, counted, isCut, limitText, messageRate, period, sizeBeside } from "./words.js";
 
 const MAX_DETAIL_ROWS = 5;
+const CLIENT_SEARCH = new RecordSearch();
+/** `tools/report/selector.rs` has the same words. */
+const INSTEAD = "Use another name, a pattern with * or its IP address, and check the rule with sizegate plan.";
 
 /** @param {Report} report */
 export function drawDetails(report) {
@@ -33,10 +38,14 @@ export function drawDetails(report) {
 /** @param {Report} report */
 function userDetails(report) {
   const user = report.by_user.find(row => row.name === view.name);
-  if (!user) return withoutRow(report, row => row.user === view.name);
+  if (!user) return withoutRow(refusalPart(report, report.oversized.filter(row => row.user === view.name)));
   return [
     factList({ "Vhosts": user.vhosts.join(", "), "From": user.from, ...loginFacts(report, user), "Selector": selectorFact(user) }),
-    groupDetails(report, user),
+    groupDetails(report, user, [
+      refusalPart(report, rowsAt(report.oversized, user.refusals)),
+      !user.refusals && user.sent.day.refused + user.received.day.refused > 0
+        && tag("p", { class: "alarm" }, "But some of its messages were over their limit, as the counts above show. Search for its records."),
+    ]),
     memberPart(report, "client", report.by_client.filter(row => row.user === user.user), view.way),
   ];
 }
@@ -60,14 +69,27 @@ function clientDetails(report) {
       "Denied by": client?.denied_by && nameLink("rule", client.denied_by),
       ...client && { ...loginFacts(report, client), "Selector": selectorFact(client) },
     }),
-    client ? groupDetails(report, client) : withoutRow(report, isChosenClient),
+    client ? groupDetails(report, client, clientRecords(report)) : withoutRow(clientRecords(report)),
   ];
+}
+
+/**
+ * The sum for its user and an address may have the size of another client, so a client shows only its own records.
+ * @param {Report} report
+ */
+function clientRecords(report) {
+  const names = { vhost: view.vhost, user: view.user, client: view.id, peer: view.user || view.id ? "" : view.name };
+  // A comma in a name could begin another selector.
+  const selectors = Object.entries(names).flatMap(([kind, name]) => name ? `${kind}:${name.replaceAll(",", "*")}` : []);
+  const known = CLIENT_SEARCH.find(report, selectors.join(","));
+  const records = known.records.filter(record => isChosenClient(namesOf(record)));
+  return detailPart("Records of its messages over their limit", recordTable({ ...known, records }, "Its records", MAX_DETAIL_ROWS));
 }
 
 /** @param {Report} report */
 function addressDetails(report) {
   const address = report.by_address.find(row => row.address === view.name);
-  if (!address) return withoutRow(report, row => row.address === view.name);
+  if (!address) return withoutRow(refusalPart(report, report.oversized.filter(row => row.address === view.name)));
   const users = address.users.map(name => report.by_user.some(row => row.name === name) ? nameLink("user", name) : name);
   return [
     address.is_lower_bound && note("A table was full, so its largest size and its refusals may be too low."),
@@ -75,7 +97,7 @@ function addressDetails(report) {
       "Users": joined(users),
       [SENDERS.heading]: address.senders.length > 0 && cellOf(SENDERS, address),
       "Vhosts": address.vhosts.join(", "),
-      "Sent": address.messages !== undefined
+      "Sent": address.is_quiet ? `${QUIET_SHARE} of all traffic, which is too little for an estimate` : address.messages !== undefined
         && `${estimate(address.bytes, bytes)} in ${estimate(address.messages, count)} message${address.messages === 1 ? "" : "s"} ${period(report, "hour")}`,
       ...peakFacts(address),
       "Over the limit": `${counted(address.over_limit, "message")} since the start`,
@@ -89,7 +111,7 @@ function ruleDetails(report) {
   /** @param {{rule: string}} row */
   const isThis = row => row.rule === view.name;
   const rules = report.rules.filter(row => isThis(row) && !row.is_duplicate);
-  if (!rules.length) return withoutRow(report, isThis);
+  if (!rules.length) return withoutRow(refusalPart(report, report.oversized.filter(isThis)));
   const way = rules[0].direction === "receive" ? "received" : "sent";
   const kind = report.has_users ? "user" : "client";
   return [
@@ -102,20 +124,18 @@ function ruleDetails(report) {
   ];
 }
 
-/** @type {(report: Report, isItsRefusal: (row: Oversized) => boolean) => Content} */
-const withoutRow = (report, isItsRefusal) => [
+/** @param {Content} refusals */
+const withoutRow = refusals => [
   tag("p", {}, `This ${view.details} has no row of its own now. sizegate keeps a limited number of rows, and only until it restarts.`),
   view.details === "address" && note(SAMPLED),
-  refusalPart(report, report.oversized.filter(isItsRefusal)),
+  refusals,
 ];
 
-/** @type {(report: Report, group: Group) => Content} */
-const groupDetails = (report, group) => [
+/** @type {(report: Report, group: Group, refusals: Content) => Content} */
+const groupDetails = (report, group, refusals) => [
   group.is_lower_bound.day && note("A table was full, so these figures may be too low."),
   tag("div", { class: "pair even" }, wayPart(report, group, "sent"), wayPart(report, group, "received")),
-  refusalPart(report, rowsAt(report.oversized, group.refusals)),
-  !group.refusals && group.sent.day.refused + group.received.day.refused > 0
-    && tag("p", { class: "alarm" }, "But some of its messages were over their limit, as the counts above show. The log has them."),
+  refusals,
   group.may_withhold && note("With MQTT 5.0 or AMQP 1.0, it is told its limit, ",
     "so its library may hold back a larger message, which sizegate cannot see. ",
     tag("code", {}, "--no-advertise"), " turns that off."),
@@ -157,7 +177,7 @@ const loginFacts = (report, group) => ({
 
 /** @type {(group: Group) => Content} */
 function selectorFact({ selector, no_selector: why, client }) {
-  if (!selector) return why && `None. ${why}`;
+  if (!selector) return why && `None. ${why} ${INSTEAD}`;
   /** @param {MouseEvent & {currentTarget: HTMLElement}} event */
   const onclick = event => copyText(byId("selector"), event.currentTarget);
   const [limit, rate, deny] = ["--limit SELECTOR=SIZE", "--rate SELECTOR=RATE", "--deny SELECTOR"].map(flag => tag("code", {}, flag));
@@ -183,7 +203,7 @@ const peakFacts = peak => ({
 /** @type {(report: Report, rows: Oversized[]) => Content} */
 const refusalPart = (report, rows) => detailPart(`Over the limit ${period(report, "hour")}`,
   refusalTable(report, "Its refusals", rows, MAX_DETAIL_ROWS) ?? note("None is listed."),
-  report.unlisted_oversized > 0 && note("The list of these messages is full, so some may be missing. Search the log for them."));
+  report.unlisted_oversized > 0 && note("The list of these messages is full, so some may be missing. Search the records for them."));
 
 /** @type {(report: Report, rows: Problem[]) => Content} */
 const problemPart = (report, rows) => detailPart("Problems", problemTable(report, "Its problems", rows, MAX_DETAIL_ROWS) ?? note("None."));

@@ -5,6 +5,10 @@
 /** @typedef {{name: string, attributes: Attributes, children: (Tag | string)[]}} Tag */
 /** @typedef {Tag | string | false | null | undefined | Content[]} Content */
 
+const RTL_LETTER = String.raw`[\u0590-\u08FF\uFB1D-\uFDFF\uFE70-\uFEFC\u{10800}-\u{10FFF}\u{1E800}-\u{1EFFF}]`;
+/** Words of the scripts that run from right to left, with the spaces between them. */
+const RIGHT_TO_LEFT = new RegExp(`(${RTL_LETTER}+(?: ${RTL_LETTER}+)*)`, "u");
+
 /** @type {WeakMap<Node, {key: string, attributes: Attributes}>} */
 const rendered = new WeakMap();
 /** @type {Range | undefined} The text that the running refresh must leave alone. */
@@ -85,7 +89,12 @@ export const isInUse = key => [document.activeElement, keptRange?.startContainer
 /** @type {(content: Content) => (Tag | string)[]} */
 function flattened(content) {
   if (Array.isArray(content)) return content.flatMap(flattened);
-  return content ? [content] : [];
+  if (!content) return [];
+  if (typeof content !== "string" || !RIGHT_TO_LEFT.test(content)) return [content];
+
+  // Otherwise an Arabic name would draw the figures behind it to its left, as in `user:NAME=12Ki`.
+  const pieces = content.split(RIGHT_TO_LEFT);
+  return pieces.map((piece, at) => at % 2 ? { name: "bdi", attributes: {}, children: [piece] } : piece).filter(Boolean);
 }
 
 /** @param {Node} node */

@@ -17,7 +17,8 @@ export class Feed {
   isPaused = false;
   #failure = "";
   #waitingSince = 0;
-  #timer = 0;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer;
   #request = new AbortController();
   #onAnswer;
 
@@ -70,11 +71,18 @@ export class Feed {
   }
 }
 
+/** @type {(path: string, request?: AbortController) => Promise<{report?: Report, failure?: string}>} */
+export async function fetchReport(path, request) {
+  const { json, failure } = await fetchJson(path, "timeline", request);
+  return { report: /** @type {Report | undefined} */ (json), failure };
+}
+
 /**
  * @param {string} path is relative, so that the page works below any path of a proxy
- * @returns {Promise<{report?: Report, failure?: string}>}
+ * @param {string} key tells sizegate's answer from that of a proxy
+ * @returns {Promise<{json?: unknown, failure?: string}>}
  */
-export async function fetchReport(path, request = new AbortController()) {
+export async function fetchJson(path, key, request = new AbortController()) {
   const timer = setTimeout(() => request.abort(), REQUEST_SECONDS * 1000);
   const foreign = { failure: "The answer is no report of this sizegate. If a proxy needs a login, reload the page." };
   try {
@@ -84,8 +92,8 @@ export async function fetchReport(path, request = new AbortController()) {
       return { failure: "The request was refused with HTTP 403. A proxy must send the header Host: localhost." };
     }
     if (!answer.ok) return { failure: `A proxy in front of sizegate answers with HTTP ${answer.status}.` };
-    const report = await answer.json();
-    return report?.timeline ? { report } : foreign;
+    const json = await answer.json();
+    return json?.[key] ? { json } : foreign;
   } catch (error) {
     return error instanceof SyntaxError ? foreign : { failure: NO_ANSWER };
   } finally {

@@ -14,10 +14,11 @@ use serde_json::json;
 use crate::services::traffic::ProblemKind;
 use crate::services::traffic::tests::fields_of;
 use crate::tools::report::Report;
+use crate::tools::report::records::matching;
+use crate::tools::report::wanted::Match;
 use crate::tools::shared::text::exact_limit;
 use crate::tools::tests::site::TestSite;
 use crate::tools::top::filter::Filter;
-use crate::tools::top::headings::MESSAGE_ID;
 use crate::tools::top::query::{Query, Sort};
 use crate::tools::top::tables::{Listing, Subject, TableScope, limits, problems, traffic};
 use crate::tools::top::tests::refusal;
@@ -56,20 +57,22 @@ fn kept(report: &Report, paths: &RowPaths, text: &str) -> Kept {
         report,
         query: &Query::new(text, Sort::Bytes),
         filter: Filter::new(report, text),
+        found: None,
         limit: exact_limit,
         is_printed: false,
     };
     let filter = &scope.filter;
 
     let oversized = problems::oversized(scope);
-    let ids = oversized.rows.iter().map(|row| row.cell(MESSAGE_ID));
-    let ids = ids.filter(|id| !id.is_empty()).map(str::to_owned);
+    let newest = &report.records.as_ref().unwrap().records;
+    let found = matching(newest, text).into_iter().enumerate();
+    let records = found.map(|(rank, record)| format!("{rank} {}", paths.of_row(&**record)));
 
-    // The first screen lists the senders in any case, unless the filter names an address.
-    let named = traffic::named_addresses(scope);
-    let lists_senders = named.rows.is_empty() || filter.names_user() || filter.names_client();
-    let mut first_screen = paths.in_listing(&named);
-    first_screen.extend(lists_senders.then(|| "senders".to_owned()));
+    let groups = report.by_user.iter().chain(&report.by_client);
+    let own = groups.map(|row| (paths.of_row(row), filter.own_match(row)));
+    let addresses = report.by_address.iter();
+    let own = own.chain(addresses.map(|row| (paths.of_row(row), filter.address_match(row))));
+    let exact = own.filter_map(|(path, quality)| (quality == Match::Exact).then_some(path));
 
     let slots = report.timeline.iter().flat_map(|spans| &spans.hour);
     let lists = slots.flat_map(|slot| [&slot.senders, &slot.receivers]);
@@ -87,8 +90,9 @@ fn kept(report: &Report, paths: &RowPaths, text: &str) -> Kept {
         ("oversized", paths.in_listing(&oversized)),
         ("problems", paths.of_rows(problem_rows)),
         ("timeline", paths.of_rows(busy)),
-        ("ids", ids.collect()),
-        ("first_screen", first_screen),
+        ("records", records.collect()),
+        ("exact", exact.collect()),
+        ("best_table", [filter.best_table().name().to_owned()].into()),
         ("over_sent", over_other_limits(scope, ToBroker)),
         ("over_received", over_other_limits(scope, ToClient)),
     ])
@@ -126,6 +130,8 @@ impl RowPaths {
         paths.add("problems", &report.problems, |_| &[]);
         let messages = report.oversized.iter().map(|entry| &entry.message);
         paths.add("oversized", messages, |_| &[]);
+        let records = report.records.iter().flat_map(|found| &found.records);
+        paths.add("records/records", records.map(|it| &**it), |_| &[]);
 
         let slots = report.timeline.iter().flat_map(|spans| &spans.hour);
         for (at, slot) in slots.enumerate() {
@@ -166,7 +172,9 @@ impl RowPaths {
             Subject::Message(message) => self.of_row(message),
             Subject::Rule(rule) => self.of_row(rule),
             Subject::Attention(entry) => self.of_row(entry),
-            Subject::Slot(_) | Subject::Cells => unreachable!("{} has no paths", listing.title),
+            Subject::Record(_) | Subject::Slot(_) | Subject::Cells => {
+                unreachable!("{} has no paths", listing.title)
+            }
         });
         paths.collect()
     }
@@ -184,11 +192,11 @@ async fn varied_report() -> Report {
     let traffic = &site.node.0.services.traffic;
     let mut fields = fields_of("worker");
     fields.peer.set_ip("2001:db8::7".parse().unwrap());
-    for id in ["order-4711", "order-4712", "Job:9"] {
+    for id in ["order-4711", "order-47110", "Job:9"] {
         let mut refusal = refusal("jobs");
         refusal.ids.message_id = Some(id.to_owned());
         refusal.ids.correlation_id = Some(format!("task-{}", id.len()));
-        traffic.refused(&fields, &refusal);
+        site.refuse(&fields, refusal);
     }
 
     fields.peer.set_ip("::1".parse().unwrap());
@@ -287,5 +295,8 @@ const ODD_FILTERS: &[&str] = &[
     "vhost:%2F", "vhost:a%2fb", "vhost:+", "user:+", "user:#", "s*s*r", "sensor*sensor", "du*ump", "sensor-07?1", ".*",
     // Sizes and marks are only text, which a rule may contain.
     "8Ki", "=8ki", "vhost:shop=", "vhost:shop=8Ki", "vhost:shop=9Ki", "user:one=900msg/s", ">1Mi", "70000", "near", "too low",
+    // The ids of records, and several words.
+    "order-4711", "ORDER-471", "task-10", "order-4711 worker", "user:worker,order-4711", "order-4711 user:worker", "4711,jobs",
+    "till shop", "till,media", "till\u{85}shop", "till\u{feff}shop", "peer:2001:db8::7", "2001:db8::7 task-5",
     "refused", "dry run", "user:7", "user:75", "job:9", "user:app,vhost:shop,client:till", "user:app,vhost:shop,client:pump",
 ];

@@ -4,7 +4,7 @@
 /** @import { Load, Report, Rule } from "./report.js" */
 /** @import { Column } from "./table.js" */
 import { LARGEST, LIMIT, RULE } from "./columns.js";
-import { byId, control, copyText, quiet, render, tag, titled } from "./dom.js";
+import { byId, copyText, quiet, render, tag, titled } from "./dom.js";
 import { currentTime, fetchReport } from "./feed.js";
 import { nothing } from "./filter.js";
 import { drawHistogram } from "./histogram.js";
@@ -79,7 +79,7 @@ export function drawLimits(report, matches) {
 
   const hasOtherLimits = latestRequest?.revision !== report.limits_revision;
   // The suggestion replaces the whole file, so an old one would undo a reload.
-  if (hasOtherLimits) showSuggestion("");
+  if (hasOtherLimits) showSuggestion();
   if (hasOtherLimits || (latestRequest?.failedAt ?? report) !== report) void updateSuggestion(report);
 }
 
@@ -95,7 +95,7 @@ export async function updateSuggestion(latest) {
   const { report, failure } = await fetchReport("live.json");
   if (request !== latestRequest) return false;
 
-  if (report) showSuggestion(report.suggestion);
+  if (report) showSuggestion(report);
   else request.failedAt = latest;
   render("suggested", failure ? tag("span", { class: "alarm" }, failure) : `from ${timeOfDay(currentTime())}`);
   return report !== undefined;
@@ -109,10 +109,11 @@ export async function copySuggestion(latest) {
   if (await updateSuggestion(latest)) await copyText(byId("suggestion"), byId("copy"));
 }
 
-/** @param {string} text */
-function showSuggestion(text) {
-  render("suggestion", text);
-  control("copy").disabled = !text;
+/** @param {Report} [report] */
+function showSuggestion(report) {
+  render("suggestion", report?.suggestion);
+  // In the file, these comments are out of sight, or missing.
+  render("warnings", report?.suggestion_warnings.map(text => tag("p", { class: "warning" }, text.replace(/^# suggest: /, ""))));
 }
 
 /** @type {(volume: Load, limit: number, what: string) => string[]} */

@@ -13,7 +13,7 @@ import { drawOverview } from "./overview.js";
 import { drawProblems, drawRefusals } from "./refusals.js";
 import { drawTraffic } from "./traffic.js";
 import { NO_DETAILS, TABS, choose, closeDetails, followFragment, link, view } from "./view.js";
-import { duration, shortCount, tabName, timeOfDay } from "./words.js";
+import { OUTAGES, capitalized, duration, shortCount, tabName, timeOfDay } from "./words.js";
 
 /** The controls whose id is a field of the view. */
 const CONTROLS = /** @type {const} */ (["filter", "way", "span", "measure"]);
@@ -45,15 +45,17 @@ function draw() {
 
 /** @param {Matches} [matches] */
 function drawTabs(matches) {
-  /** @type {Record<string, number | undefined>} */
+  const refusals = matches?.attention.filter(item => feed.report?.dry_run ? isRefusal(item) : item.kind === "refused") ?? [];
+  const problems = matches?.problems ?? [];
+  /** @type {Record<string, {number: number, entries: {recency: string}[], tone: string} | undefined>} */
   const badges = {
-    refusals: matches?.attention.filter(item => feed.report?.dry_run ? isRefusal(item) : item.kind === "refused")
-      .reduce((sum, item) => sum + item.count, 0),
-    problems: matches?.problems.length,
+    refusals: { number: refusals.reduce((sum, item) => sum + item.count, 0), entries: refusals, tone: feed.report?.dry_run ? "warning" : "alarm" },
+    problems: { number: problems.length, entries: problems, tone: "alarm" },
   };
   render("tabs", TABS.map(tab => {
-    const tone = tab === "refusals" && feed.report?.dry_run ? "warning" : "alarm";
-    const badge = badges[tab] ? [" ", tag("span", { class: `badge ${tone}` }, shortCount(badges[tab]))] : [];
+    const { number = 0, entries = [], tone } = badges[tab] ?? {};
+    const isOver = entries.every(entry => entry.recency === "ended");
+    const badge = number > 0 && [" ", tag("span", { class: `badge ${isOver ? "quiet" : tone}` }, shortCount(number))];
     return link({ tab, ...NO_DETAILS }, [tabName(feed.report, tab), badge], { "aria-current": tab === view.tab && "page" });
   }));
 }
@@ -81,8 +83,17 @@ function drawFreshness() {
       report?.shutting_down && "sizegate was shutting down then. ",
       "The page keeps trying. Check that sizegate runs, and that any forwarded port is still open.",
     ]);
+
+    // Without an answer of sizegate, nothing is known about the broker.
+    const outage = failure ? undefined : brokerOutage();
+    byId(`${place}broker`).hidden = !outage;
+    render(`${place}broker`, outage && [
+      tag("strong", { role: "alert" }, capitalized(outage.kind)), ` for ${duration(outage.age_seconds)}: ${outage.text}`,
+    ]);
   }
 }
+
+const brokerOutage = () => feed.report?.problems.find(problem => OUTAGES.includes(problem.kind));
 
 function freshness() {
   const old = feed.report ? `${duration(feed.age)} old` : "no figures";
@@ -91,6 +102,7 @@ function freshness() {
   if (!feed.report) return { text: "loading", tone: "quiet" };
   if (feed.isStale) return { text: old, tone: "warning" };
   if (feed.report.shutting_down) return { text: "shutting down", tone: "alarm" };
+  if (brokerOutage()) return { text: `outage, ${timeOfDay(feed.answeredAt)}`, tone: "alarm" };
   if (selectedRange()) return { text: "selection paused", tone: "warning" };
   return { text: `live, ${timeOfDay(feed.answeredAt)}`, tone: "good" };
 }

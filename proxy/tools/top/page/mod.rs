@@ -64,6 +64,15 @@ async fn respond<B>(request: &Request<B>, facts: Facts) -> Response<Full<Bytes>>
                 Err(_) => text(StatusCode::SERVICE_UNAVAILABLE, "cannot make the report"),
             }
         }
+        "/records.json" => {
+            let query = request.uri().query().unwrap_or_default();
+            let filter = form_urlencoded::parse(query.as_bytes()).find(|(key, _)| key == "filter");
+            let filter = filter.map(|(_, text)| text.into_owned());
+            match facts.answer_search(filter.unwrap_or_default()).await {
+                Ok(json) => found("application/json", json),
+                Err(_) => text(StatusCode::SERVICE_UNAVAILABLE, "cannot search the records"),
+            }
+        }
         _ => text(StatusCode::NOT_FOUND, "not found"),
     }
 }

@@ -5,16 +5,18 @@
 /** @import { Address, Attention, Group, Report } from "./report.js" */
 import { ADDRESS, SENDERS, VHOST, attentionKey, groupColumns, groupKey, isRefusal, outdatedMark, overHeading, subjectOf, totalOf } from "./columns.js";
 import { byId, card, joined, note, quiet, render, tag, titled } from "./dom.js";
-import { isFiltered, nothing, rowsAt } from "./filter.js";
+import { bestTable, isExact, isFiltered, nothing, rowsAt, withoutOwnRow } from "./filter.js";
+import { filteredRecords, recordCard } from "./records.js";
 import { shortened, table } from "./table.js";
 import { drawTimeline } from "./timeline.js";
 import { addressFigures, addressNote } from "./traffic.js";
 import { clientLink, link, view } from "./view.js";
-import { ago, byteRate, bytes, capitalized, count, counted, limitText, messageRate, period, sizeBeside, tabName } from "./words.js";
+import { UNANSWERED, ageText, byteRate, bytes, capitalized, count, counted, limitText, messageRate, period, sizeBeside, tabName } from "./words.js";
 
 /** So many rows fit the first screen of a laptop. */
 const MAX_ATTENTION = 5;
 const MAX_BUSIEST = 8;
+const MAX_RECORDS = 3;
 
 /**
  * @param {Report} report
@@ -22,6 +24,12 @@ const MAX_BUSIEST = 8;
  */
 export function drawOverview(report, matches) {
   const isSilent = report.sent.day.messages + report.received.day.messages === 0;
+  const known = filteredRecords(report);
+  const hasRecords = isFiltered() && known.records.length > 0;
+  // The filter may be the id of a message whose record is gone.
+  const findsNothing = isFiltered() && [matches.users, matches.clients, matches.addresses].every(rows => !rows.length);
+  byId("found").hidden = !hasRecords && !findsNothing;
+  render("found", !byId("found").hidden && recordCard(known, "Matching records", MAX_RECORDS));
   render("state", stateCards(report, matches));
   render("attention", attentionList(report, matches.attention));
   byId("first-steps").hidden = !isSilent;
@@ -34,13 +42,11 @@ export function drawOverview(report, matches) {
   }
   drawTimeline(report, matches);
 
-  // A search for an address must not end at the figures of a whole fleet.
-  const addresses = view.way === "sent" ? matches.namedAddresses() : [];
-  const listsSenders = !addresses.length || matches.namesSender();
-  render("busiest",
-    listsSenders && report.has_users && busiestCard(report, "user", matches.users),
-    listsSenders && (!report.has_users || (isFiltered() && matches.clients.length > 0)) && busiestCard(report, "client", matches.clients),
-    addresses.length > 0 && addressCard(report, addresses));
+  const best = bestTable(report, matches);
+  // An id finds nothing but its record.
+  if (hasRecords && !matches[best].length) render("busiest");
+  else if (best === "addresses") render("busiest", addressCard(report, matches.addresses));
+  else render("busiest", busiestCard(report, best === "users" ? "user" : "client", matches[best]));
 }
 
 /**
@@ -65,6 +71,7 @@ function stateCards(report, matches) {
   const waiting = report.waiting_logins > 0 && `and ${count(report.waiting_logins)} not logged in; `;
   const troubles = [
     !report.broker_reachable && "the broker is unreachable",
+    report.problems.some(problem => problem.kind === UNANSWERED) && UNANSWERED,
     report.blocked_reason !== undefined && `the broker blocks publishers: ${report.blocked_reason}`,
   ].filter(Boolean).join("; ");
   return [
@@ -118,7 +125,7 @@ function attentionList(report, items) {
   const lines = shown.map(({ row: item, id }) => tag("li", { "data-key": id },
     link({ tab: tabOf(item) }, capitalized(item.summary), { class: `summary ${item.severity}` }),
     item.name && [" ", subjectOf(report, item)],
-    item.age_seconds !== undefined && [", ", tag("span", { class: "quiet short" }, ago(item.age_seconds))],
+    item.age_seconds !== undefined && [", ", tag("span", { class: "quiet short" }, ageText(item.summary, item.age_seconds))],
     note(outdatedMark(item), attentionDetail(report, item))));
 
   const hidden = report.attention.length - items.length;
@@ -157,8 +164,9 @@ function attentionDetail(report, { size, limit, rule, count: messages, refusals,
     return `up to ${sizeBeside(size, limit)}; the latest exceeded ${limitText(latest.limit)}, set by ${source}`;
   }
 
-  const hasOneAddress = latest?.address && !others.length && latest.messages === messages;
-  return [figures, !isDefault(report, rule) && `, set by ${name(rule)}`, hasOneAddress && `; to ${latest.address}`];
+  const hasOneAddress = !others.length && latest?.messages === messages;
+  const address = latest?.address && `; ${hasOneAddress ? "" : "the latest "}to ${latest.address}`;
+  return [figures, !isDefault(report, rule) && `, set by ${name(rule)}`, address];
 }
 
 /**
@@ -171,26 +179,29 @@ function busiestCard(report, kind, groups) {
   const columns = groupColumns(report);
   const { from, now, pace, volume, largest, share, over } = columns;
   const label = `Busiest ${kind}s`;
+  const remarks = [withoutOwnRow(report, `${kind}s`, groups), totalOf(report, `${kind}s`, groups)];
   /** @param {Group} row */
   const forwarded = row => row[way][span][measure] - row[way].denied[span][measure];
-  return card(titled(label, quiet("Choose a name for its details.")), totalOf(report, groups), table({
+  return card(titled(label, quiet("Choose a name for its details.")), remarks, table({
     label,
     // This order decides among those that are idle now.
     rows: [...groups].sort((one, other) => forwarded(other) - forwarded(one)),
     key: groupKey,
     columns: [columns[kind], now, pace, volume, largest, share, over, report.has_vhosts && VHOST, from],
     sortBy: measure === "bytes" ? now.heading : pace.heading,
+    comesFirst: isExact,
     most: MAX_BUSIEST,
     empty: nothing("No messages yet.", report.no_match_notes),
   }));
 }
 
 /** @type {(report: Report, rows: Address[]) => Content} */
-const addressCard = (report, rows) => card(titled("Matching addresses"), addressNote(report), table({
+const addressCard = (report, rows) => card(titled("Matching addresses"), withoutOwnRow(report, "addresses", rows), addressNote(report), table({
   label: "Matching addresses",
   rows,
   key: row => [row.address, row.vhosts],
   columns: [ADDRESS, SENDERS, ...addressFigures(report), report.has_vhosts && VHOST],
   sortBy: view.measure === "bytes" ? "Sent" : "Messages",
+  comesFirst: isExact,
   most: MAX_BUSIEST,
 }));

@@ -2,15 +2,16 @@
 
 /** @import { Content } from "./dom.js" */
 /** @import { Matches } from "./filter.js" */
-/** @import { Ids, Oversized, Problem, Report } from "./report.js" */
-/** @import { Column } from "./table.js" */
+/** @import { Oversized, Problem, Report } from "./report.js" */
 import { ADDRESS, LIMIT, PEER, RULE, SIZE, VHOST, WHEN, attentionKey, clientColumn, isRefusal, outdatedMark, subjectOf, toneOf } from "./columns.js";
 import { card, joined, note, quiet, render, tag, titled } from "./dom.js";
 import { nothing } from "./filter.js";
+import { filteredRecords, recordCard } from "./records.js";
 import { table } from "./table.js";
-import { matchesTerm, selectorsOf } from "./terms.js";
-import { clientLink, nameLink, view } from "./view.js";
-import { AFTER_USER, bytes, counted, period } from "./words.js";
+import { clientLink, nameLink } from "./view.js";
+import { AFTER_USER, ageText, bytes, counted, period } from "./words.js";
+
+const MAX_RECORD_ROWS = 10;
 
 /**
  * @param {Report} report
@@ -19,6 +20,7 @@ import { AFTER_USER, bytes, counted, period } from "./words.js";
 export function drawRefusals(report, matches) {
   const senders = matches.attention.filter(isRefusal);
   const unlisted = report.unlisted_oversized > 0 && quiet(`${counted(report.unlisted_oversized, "more message")} not listed.`);
+  const known = filteredRecords(report);
   render("refusals-tab",
     senders.length > 0 && tag("section", { class: "card", "data-key": "senders" }, titled("By sender"), table({
       label: "Refusals by sender",
@@ -36,13 +38,16 @@ export function drawRefusals(report, matches) {
           meaning: `Its messages over their limit ${period(report, "hour")}, including those that the list below lacks.`,
           value: item => item.count,
           cell: item => tag("strong", { class: toneOf(item) }, item.summary),
+          layout: "text",
         },
         SIZE, LIMIT, WHEN, RULE,
       ],
       sortBy: "Messages",
       most: 8,
     })),
-    card(titled(`Over the limit ${period(report, "hour")}`, unlisted),
+    recordCard(known, "Records", MAX_RECORD_ROWS),
+    // An id finds nothing but its record.
+    (matches.oversized.length > 0 || !known.records.length) && card(titled(`By user and address, ${period(report, "hour")}`, unlisted),
       refusalTable(report, "Refusals", matches.oversized) ?? nothing("sizegate has seen no such message.", report.no_match_notes)));
 }
 
@@ -53,7 +58,7 @@ export function drawRefusals(report, matches) {
 export function drawProblems(report, matches) {
   render("problems-tab", card(titled("Problems with brokers, files and connections"),
     problemTable(report, "Problems", matches.problems) ?? nothing("No problems."),
-    note("A client's error stays listed for an hour. A fault of a broker or a file stays until it is repaired.")));
+    note("A client's error and a past outage stay listed for an hour. A fault of a broker or a file stays until it is repaired.")));
 }
 
 /** @type {(report: Report, label: string, rows: Oversized[], most?: number) => Content} */
@@ -66,8 +71,6 @@ export const refusalTable = (report, label, rows, most) => table({
     clientColumn(report), SIZE, LIMIT, WHEN,
     { heading: "Count", meaning: "The messages of this user to this address.", value: row => row.messages },
     ADDRESS,
-    idColumn(rows, "message_id", "Message id"),
-    idColumn(rows, "correlation_id", "Correlation id"),
     RULE,
     {
       heading: "Result",
@@ -79,34 +82,6 @@ export const refusalTable = (report, label, rows, most) => table({
   sortBy: WHEN.heading,
   most,
 });
-
-/** @typedef {Exclude<keyof Ids, "size">} IdField */
-
-/** @type {(rows: Oversized[], field: IdField, heading: string) => Column<Oversized> | false} */
-const idColumn = (rows, field, heading) => rows.some(row => shownIds(row)?.[field]) && {
-  heading,
-  meaning: "That of the latest message, or of the one that you search for. The search finds the last 16 messages of a row.",
-  value: row => idText(row, field),
-  layout: "prose",
-};
-
-/**
- * A row has the size of its largest message, so a smaller one shows its own.
- * @type {(row: Oversized, field: IdField) => string}
- */
-function idText(row, field) {
-  const ids = shownIds(row);
-  if (!ids?.[field]) return "";
-  return ids.size === row.size ? ids[field] : `${ids[field]} (${bytes(ids.size)})`;
-}
-
-/** @param {Oversized} row */
-function shownIds({ ids = [] }) {
-  const selectors = selectorsOf(view.filter);
-  /** @param {string} [id] */
-  const isWanted = id => id !== undefined && selectors.some(selector => matchesTerm(selector, `text:${id}`));
-  return ids.find(own => isWanted(own.message_id) || isWanted(own.correlation_id)) ?? ids.at(0);
-}
 
 /** @param {Oversized} row */
 function resultOf(row) {
@@ -144,7 +119,7 @@ export const problemTable = (report, label, rows, most) => table({
       cell: row => row.outdated && !row.waiting_bytes ? quiet(row.kind) : row.kind,
       layout: "prose",
     },
-    WHEN,
+    { ...WHEN, meaning: "The time since it last happened, or for which an outage has lasted.", cell: row => ageText(row.kind, row.age_seconds) },
     { heading: "Count", meaning: "How often it happened.", value: row => row.count },
     {
       heading: "Detail",

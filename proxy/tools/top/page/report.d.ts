@@ -16,6 +16,7 @@ export type Address = {
   over_limit: number;
   is_lower_bound?: boolean;
   is_estimate?: boolean;
+  is_quiet?: boolean;
   by_vhost?: Array<Address>;
   found_by?: Array<number>;
   refusals?: Array<number>;
@@ -97,6 +98,14 @@ export type Count<T = number> = {
 };
 
 export type Enforcement = "enforced" | "dry run" | "no limits";
+
+export type FoundRecords = {
+  filter: string;
+  matches: number;
+  records: Array<object>;
+  complete_since: string;
+  shortened: Array<[string, string]>;
+};
 
 export type Group = {
   name: string;
@@ -258,6 +267,7 @@ export type Report = {
   advertises_limits: boolean;
   oversized: Array<Oversized>;
   unlisted_oversized: number;
+  records: FoundRecords;
   has_users: boolean;
   has_vhosts: boolean;
   denied: ByDirection<Latest<Load>>;

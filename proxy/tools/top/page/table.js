@@ -30,11 +30,12 @@ const COLLATOR = new Intl.Collator("en", { numeric: true });
  * @param {(row: Row) => unknown} options.key identifies a row from one report to the next
  * @param {(Column<Row> | false)[]} options.columns
  * @param {string} [options.sortBy] is a heading; without one, the rows keep their order
+ * @param {(row: Row) => boolean} [options.comesFirst] overrules any order
  * @param {number} [options.most] rows are shown until the reader asks for all
  * @param {Content} [options.empty]
  * @returns {Content}
  */
-export function table({ label, rows, key, columns: optional, sortBy = "", most = Infinity, empty }) {
+export function table({ label, rows, key, columns: optional, sortBy = "", comesFirst, most = Infinity, empty }) {
   if (!rows.length) return empty;
   const columns = optional.filter(column => column !== false);
   const chosen = orders.get(label);
@@ -48,6 +49,10 @@ export function table({ label, rows, key, columns: optional, sortBy = "", most =
   const isAscending = sorting && (sorting.startsAscending ?? isText(sorting)) !== order.isReversed;
   const sorted = [...rows];
   if (sorting) sorted.sort((one, other) => compare(sorting.value(one), sorting.value(other)) * (isAscending ? 1 : -1));
+  if (comesFirst) {
+    const first = new Set(rows.filter(comesFirst));
+    sorted.sort((one, other) => Number(first.has(other)) - Number(first.has(one)));
+  }
 
   const headings = columns.map((column, at) => {
     const id = `${label} ${at}`.replaceAll(" ", "-");

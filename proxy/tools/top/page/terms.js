@@ -1,5 +1,6 @@
-// Compares a filter with the terms of the report, as `tools/top/filter.rs` does.
+// Compares a filter with the terms of the report, as `tools/report/wanted.rs` does.
 
+/** @import { RefusalRecord } from "./search.js" */
 import { AFTER_USER } from "./words.js";
 
 /** `document.rs` inserts the kinds of selectors, as alternatives of a pattern. */
@@ -9,18 +10,57 @@ const SPACE = String.raw`\p{White_Space}`;
 const OUTER_SPACES = new RegExp(`^${SPACE}+|${SPACE}+$`, "gu");
 const SELECTOR = new RegExp(`^${SPACE}*(${KINDS}):(.*)$`, "su");
 const BEFORE_SELECTOR = new RegExp(`,(?=${SPACE}*(?:${KINDS}):)`, "u");
+const BETWEEN_WORDS = new RegExp(`,|${SPACE}`, "u");
+
+/** How well a filter matches. A better match has a higher number. */
+export const MATCH = { missing: 0, partial: 1, exact: 2 };
+
+/** @typedef {{text: string, words: string[]}[]} Wanted The parts of a filter, in capitals. A row has to match all of them. */
 
 /** @param {string} text */
 const trimmed = text => text.replace(OUTER_SPACES, "");
 
 /**
- * The parts of a filter, in capitals. A row has to match all of them. A name may be copied from the page.
- * @type {(filter: string) => string[]}
+ * A name may be copied from the page.
+ * @type {(filter: string) => Wanted}
  */
-export function selectorsOf(filter) {
-  const text = unquoted(trimmed(filter.replaceAll(AFTER_USER, " ")));
-  return text ? text.toUpperCase().split(BEFORE_SELECTOR) : [];
+export function parseFilter(filter) {
+  const whole = unquoted(trimmed(filter.replaceAll(AFTER_USER, " ")));
+  const parts = whole ? whole.toUpperCase().split(BEFORE_SELECTOR) : [];
+  return parts.map(text => ({ text, words: text.split(BETWEEN_WORDS).filter(word => word && word !== text) }));
 }
+
+/**
+ * How well a filter matches, given the best match of each text. A name may contain spaces and commas, so a part
+ * matches either as one text, or with each of its words.
+ * @type {(wanted: Wanted, best: (text: string) => number) => number}
+ */
+export const judge = (wanted, best) => Math.min(MATCH.exact, ...wanted.map(({ text, words }) =>
+  Math.max(best(text), words.length ? Math.min(...words.map(best)) : MATCH.missing)));
+
+/** @type {(text: string, terms: string[]) => number} */
+export const bestMatch = (text, terms) => terms.reduce((best, term) => Math.max(best, compareTerm(text, term)), MATCH.missing);
+
+/** @type {(wanted: Wanted, terms: string[]) => number} */
+export const compareTerms = (wanted, terms) => judge(wanted, text => bestMatch(text, terms));
+
+/** @type {(kind: string, ...names: (string | undefined)[]) => string[]} */
+export const termsOf = (kind, ...names) => names.flatMap(name => name === undefined ? [] : `${kind}:${name}`);
+
+/**
+ * `terms_of` in `tools/report/records.rs` has the same ones.
+ * @param {RefusalRecord} record
+ */
+export const recordTerms = record => [
+  termsOf("text", record.message_id, record.correlation_id, record.claimed_name), termsOf("peer", ipOf(record)),
+  ...(/** @type {const} */ (["user", "client", "vhost", "group", "address"])).map(kind => termsOf(kind, record[kind])),
+].flat();
+
+/**
+ * The IP address of a record, without its port.
+ * @param {RefusalRecord} record
+ */
+export const ipOf = record => record.peer.replace(/^\[|(%\d+)?\]?:\d+$/g, "");
 
 /**
  * The details show a selector as a shell's word, and it is copied with its quotation marks.
@@ -33,19 +73,23 @@ function unquoted(text) {
 
 /**
  * Plain text matches any part of a term. A selector or a pattern has to match all of it, as in a rule.
- * @type {(selector: string, term: string) => boolean}
+ * @type {(text: string, term: string) => number}
  */
-export function matchesTerm(selector, term) {
+function compareTerm(text, term) {
   const kind = term.slice(0, term.indexOf(":")).toUpperCase();
   // A name may contain the separator that a filter has lost.
-  const value = term.slice(kind.length + 1).replaceAll(AFTER_USER, " ").toUpperCase();
-  const [, wanted, rest] = SELECTOR.exec(selector) ?? [];
-  // A selector may also be a name such as `user:7`, or the start of a pasted rule.
-  if (value.includes(selector) && (!wanted || kind !== "TEXT" || selector.includes("="))) return true;
-  // It may be a pasted rule with its size.
-  if (wanted && wanted !== kind) return value.endsWith(selector);
+  const value = term.slice(term.indexOf(":") + 1).replaceAll(AFTER_USER, " ").toUpperCase();
+  const [, wanted, rest] = SELECTOR.exec(text) ?? [];
+  const fits = wanted ? wanted === kind && fitsValue(kind, trimmed(rest), value) : fitsValue(kind, text, value);
+  if (fits || text === value) return MATCH.exact;
 
-  const pattern = wanted ? trimmed(rest) : selector;
+  // A selector may also be a name such as `user:7`, or a part of a pasted rule.
+  const mayBeInside = !wanted || kind !== "TEXT" || text.includes("=");
+  return value.endsWith(text) || (mayBeInside && value.includes(text)) ? MATCH.partial : MATCH.missing;
+}
+
+/** @type {(kind: string, pattern: string, value: string) => boolean} */
+function fitsValue(kind, pattern, value) {
   if (kind === "PEER" && pattern.includes("/")) return pattern === value || isInNetwork(pattern, value);
   if (kind !== "ADDRESS" && kind !== "VHOST") return fitsPattern(pattern, value);
 

@@ -3,10 +3,10 @@
 /** @import { Matches } from "./filter.js" */
 /** @import { Address, Group, Message, Report } from "./report.js" */
 /** @import { Column } from "./table.js" */
-import { ADDRESS, LARGEST, LIMIT, PEER, RULE, SHARE, SIZE, VHOST, WHEN } from "./columns.js";
+import { ADDRESS, LARGEST, LIMIT, PEER, QUIET_SHARE, RULE, SHARE, SIZE, VHOST, WHEN } from "./columns.js";
 import { atLeast, clientColumn, estimate, groupColumns, groupKey, overCell, totalOf } from "./columns.js";
 import { card, note, quiet, render, tag, titled } from "./dom.js";
-import { nothing } from "./filter.js";
+import { bestTable, isExact, nothing, withoutOwnRow } from "./filter.js";
 import { table } from "./table.js";
 import { link, view } from "./view.js";
 import { SAMPLED, bytes, capitalized, count, listed, period } from "./words.js";
@@ -19,7 +19,7 @@ const MAX_TRAFFIC_ROWS = 100;
  * @param {Matches} matches
  */
 export function drawTraffic(report, matches) {
-  const by = view.by || (report.has_users ? "users" : "clients");
+  const by = view.by || bestTable(report, matches);
   const choices = /** @type {const} */ (["users", "clients", "addresses", "largest"]).map(choice =>
     link({ by: choice }, [choice === "largest" ? "Largest messages" : capitalized(choice), " ", quiet(count(matches[choice].length))],
       { "aria-current": choice === by && "true" }));
@@ -48,7 +48,8 @@ function groupTable(report, kind, rows) {
   const columns = groupColumns(report);
   const { from, now, pace, peakPace, messages, volume, largest, share, over, protocol, connections, logins } = columns;
   return [
-    totalOf(report, rows),
+    withoutOwnRow(report, `${kind}s`, rows),
+    totalOf(report, `${kind}s`, rows),
     table({
       label: `${capitalized(kind)}s`,
       rows,
@@ -58,6 +59,7 @@ function groupTable(report, kind, rows) {
         kind === "client" && protocol, connections, logins,
       ],
       sortBy: volume.heading,
+      comesFirst: isExact,
       most: MAX_TRAFFIC_ROWS,
       empty: noTraffic(report),
     }),
@@ -72,7 +74,7 @@ function addressTable(report, rows) {
   if (view.way === "received") {
     return tag("p", {}, "Addresses are listed only for messages that clients send. ", link({ way: "sent" }, "Show these"));
   }
-  return [addressNote(report), table({
+  return [withoutOwnRow(report, "addresses", rows), addressNote(report), table({
     label: "Addresses",
     rows,
     key: row => row.address,
@@ -86,6 +88,7 @@ function addressTable(report, rows) {
       report.has_vhosts && VHOST,
     ],
     sortBy: "Sent",
+    comesFirst: isExact,
     most: MAX_TRAFFIC_ROWS,
     empty: noTraffic(report),
   })];
@@ -101,15 +104,15 @@ export function addressFigures(report) {
   return [
     {
       heading: "Sent",
-      meaning: `An estimate of the bytes ${covered}. A row of several addresses has none.`,
+      meaning: `An estimate of the bytes ${covered}. A row of several addresses has none, and a quiet one only its share of all traffic.`,
       value: row => row.bytes ?? -1,
-      cell: row => estimate(row.bytes, bytes),
+      cell: row => row.is_quiet ? QUIET_SHARE : estimate(row.bytes, bytes),
     },
     {
       heading: "Messages",
-      meaning: `An estimate of the messages ${covered}. A row of several addresses has none.`,
+      meaning: `An estimate of the messages ${covered}. A row of several addresses has none, and a quiet one only its share of all traffic.`,
       value: row => row.messages ?? -1,
-      cell: row => estimate(row.messages, count),
+      cell: row => row.is_quiet ? QUIET_SHARE : estimate(row.messages, count),
     },
     LARGEST,
     SHARE,

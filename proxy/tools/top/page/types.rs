@@ -61,7 +61,7 @@ fn generate() -> String {
     // Only the report of a snapshot lacks these keys, and the page never shows one.
     types.extend::<GroupDirection>(&rate);
     types.require::<GroupDirection>(&["denied"]);
-    types.require::<Report>(&["denied", "now", "started_at", "timeline"]);
+    types.require::<Report>(&["denied", "now", "records", "started_at", "timeline"]);
 
     let declarations = types.by_name.values().map(|it| format!("\nexport {it};\n"));
     format!(

@@ -10,6 +10,9 @@
 
 export const AFTER_USER = " › ";
 export const SAMPLED = "Messages of up to 8 KiB are only sampled, so a rare address may have no row.";
+export const UNANSWERED = "logins get no answer";
+/** The kinds of problems with which no client can log in. Their age is the time since they began. */
+export const OUTAGES = ["broker unreachable", UNANSWERED];
 const SPAN_SECONDS = { hour: 3600, day: 86_400 };
 const NUMBER = new Intl.NumberFormat("en");
 const BINARY_UNITS = [" bytes", " KiB", " MiB", " GiB", " TiB", " PiB", " EiB"];
@@ -82,8 +85,17 @@ export function duration(seconds) {
 /** @param {number} seconds */
 export const ago = seconds => `${duration(seconds)} ago`;
 
+/** @type {(kind: string, seconds: number) => string} The age of a problem. */
+export const ageText = (kind, seconds) => OUTAGES.includes(kind) ? `for ${duration(seconds)}` : ago(seconds);
+
 /** @param {number} time in seconds since 1970 */
 export const timeOfDay = time => new Date(time * 1000).toTimeString().slice(0, 8);
+
+/** @param {string} timestamp as in the log */
+export function dayAndTime(timestamp) {
+  const time = new Date(timestamp);
+  return `${time.toLocaleDateString("en", { month: "short", day: "numeric" })}, ${timeOfDay(time.getTime() / 1000)}`;
+}
 
 /** @param {number} time in seconds since 1970 */
 export const minuteOfDay = time => timeOfDay(time).slice(0, 5);

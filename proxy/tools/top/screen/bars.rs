@@ -22,8 +22,7 @@ pub(super) fn state(report: &Report, width: u16) -> Line<'static> {
     let alarms = alarms(report);
     if !alarms.is_empty() {
         // The reasons come before all that a narrow screen may cut.
-        let outage = (!report.broker_reachable).then(|| "broker unreachable".to_owned());
-        let reasons = Vec::from_iter(outage.into_iter().chain(alarms)).join("   ");
+        let reasons = alarms.join("   ");
         let rest = format!(
             "   {}   {}   version {}",
             instance(report),
@@ -112,7 +111,7 @@ pub(super) fn choices(controls: &Controls, since: Duration) -> Line<'static> {
 /// The keys that matter most in this view. A wider screen names more of them.
 pub(super) fn keys(controls: &Controls, width: u16) -> Line<'static> {
     if controls.is_typing {
-        return "Type a user, client id, vhost, IP address or address.  Enter keep  Esc clear"
+        return "Type a message id, user, client id, vhost or address.  Enter keep  Esc clear"
             .dim()
             .into();
     }

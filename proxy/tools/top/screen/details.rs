@@ -3,14 +3,17 @@
 use std::cmp::Reverse;
 
 use policy::Direction;
+use serde_json::Value;
 
 use super::sheet::Sheet;
 use crate::services::names::without_signatures;
+use crate::services::telemetry::Record;
 use crate::services::traffic::Count;
 use crate::settings::cli::counted;
 use crate::tools::report::attention::{Attention, RowIndex};
 use crate::tools::report::links::{indexes, is_row_of, linked};
-use crate::tools::report::selector::RowSelector;
+use crate::tools::report::records::to_the_second;
+use crate::tools::report::selector::{INSTEAD, RowSelector};
 use crate::tools::report::timeline::SlotReport;
 use crate::tools::report::{GroupDirection, GroupReport, RuleReport};
 use crate::tools::shared::text::{Heading, age, bytes, count, exact_limit};
@@ -19,15 +22,22 @@ use crate::tools::top::query::{Measure, Span};
 use crate::tools::top::tables::problems::{SEVERAL, client_names, problem_detail, result};
 use crate::tools::top::tables::timeline::{ago, unattributed};
 use crate::tools::top::tables::{
-    Row, Subject, TableScope, UNAVAILABLE, bound, byte_rate, message_rate, share, time_of_day,
+    Row, Subject, TableScope, UNAVAILABLE, bound, byte_rate, message_rate, records, share,
+    time_of_day,
 };
 
-pub(super) fn details(sheet: &mut Sheet, scope: &TableScope<'_>, row: &Row<'_>) {
-    let mut details = Details { sheet, scope };
+/// Returns the filter for the records that it shows, if any.
+pub(super) fn details(sheet: &mut Sheet, scope: &TableScope<'_>, row: &Row<'_>) -> Option<String> {
+    let mut details = Details {
+        sheet,
+        scope,
+        wanted: None,
+    };
 
     match row.subject {
         Subject::User(user) => details.user(user),
-        Subject::Client(client) => details.group(client),
+        Subject::Client(client) => details.client(client),
+        Subject::Record(record) => details.record(record),
         Subject::Slot(slot) => details.slot(slot),
         Subject::Attention(attention) => details.attention(attention, row),
         Subject::Cells => details.cells(row, &[]),
@@ -46,15 +56,17 @@ pub(super) fn details(sheet: &mut Sheet, scope: &TableScope<'_>, row: &Row<'_>) 
             let mut clients = scope.report.by_client.iter();
             if let Some(client) = clients.find(|row| is_row_of(row, &message.client)) {
                 details.sheet.title("ITS CLIENT");
-                details.group(client);
+                details.client(client);
             }
         }
     }
+    details.wanted
 }
 
 struct Details<'a> {
     sheet: &'a mut Sheet,
     scope: &'a TableScope<'a>,
+    wanted: Option<String>,
 }
 
 impl Details<'_> {
@@ -81,7 +93,7 @@ impl Details<'_> {
                 linked(&report.by_user, &[at]).for_each(|it| self.user(it))
             }
             Some(RowIndex::ByClient(at)) => {
-                linked(&report.by_client, &[at]).for_each(|it| self.group(it))
+                linked(&report.by_client, &[at]).for_each(|it| self.client(it))
             }
             Some(RowIndex::Rules(at)) => {
                 self.cells(row, &[]);
@@ -93,7 +105,10 @@ impl Details<'_> {
     }
 
     fn user(&mut self, user: &GroupReport) {
-        self.group(user);
+        self.figures(user);
+        self.problems(&user.problems);
+        self.refusals(&user.refusals, over_limit(user));
+
         let mut clients = Vec::from_iter(&self.scope.report.by_client);
         clients.retain(|it| it.user == user.user && it.vhosts.is_subset(&user.vhosts));
         clients.sort_by_key(|it| Reverse(it.sent.traffic.latest.hour.bytes));
@@ -152,13 +167,64 @@ impl Details<'_> {
         self.way("RECEIVED", &group.received);
     }
 
-    fn group(&mut self, group: &GroupReport) {
-        self.figures(group);
-        self.problems(&group.problems);
+    fn client(&mut self, client: &GroupReport) {
+        self.figures(client);
+        self.problems(&client.problems);
 
-        let [sent, received] =
-            [&group.sent, &group.received].map(|way| way.traffic.latest.hour.refused);
-        self.refusals(&group.refusals, sent + received);
+        let filter = records::filter_for(client);
+        let Some(mut known) = records::known(self.scope, &filter) else {
+            // A sum of several clients may have the size of another client.
+            let mut own = client.refusals.clone();
+            let sums = &self.scope.report.oversized;
+            own.retain(|&at| sums.get(at).is_some_and(|sum| !sum.several_clients));
+            return self.refusals(&own, over_limit(client));
+        };
+        self.wanted = Some(filter);
+
+        known.records.retain(|it| records::is_from(it, client));
+        self.sheet.title(match known.records[..] {
+            [] => "RECORDS of its messages over their limit: none",
+            _ => "RECORDS of its messages over their limit",
+        });
+        for record in known.records {
+            let (context, message) = (&record.context, &record.message);
+            let facts = [
+                Some(format!(
+                    "{} {}",
+                    count(record.messages),
+                    records::outcome(record)
+                )),
+                message.size.map(bytes),
+                message.address.as_ref().map(|it| format!("to {it}")),
+                message
+                    .message_id
+                    .as_ref()
+                    .map(|it| format!("message id {it}")),
+                message
+                    .correlation_id
+                    .as_ref()
+                    .map(|it| format!("correlation id {it}")),
+                context.limit.map(|it| format!("limit {}", exact_limit(it))),
+                Some(format!("by {}", context.rule)),
+            ];
+            let time = to_the_second(record.timestamp);
+            self.sheet
+                .text(&format!("{time} {}", joined(facts.iter().flatten())));
+        }
+        self.sheet.text(&known.coverage);
+    }
+
+    /// All fields of a record, with their names in the log.
+    fn record(&mut self, record: &Record) {
+        let Ok(Value::Object(fields)) = serde_json::to_value(record) else {
+            unreachable!("a record is an object");
+        };
+        for (name, value) in fields {
+            match value {
+                Value::String(text) => self.sheet.field(&name, &text),
+                other => self.sheet.field(&name, &other.to_string()),
+            }
+        }
     }
 
     fn selector(&mut self, group: &GroupReport) {
@@ -176,7 +242,9 @@ impl Details<'_> {
                 LABEL,
                 "It is too long for this terminal. Widen it, or use top --json.",
             ),
-            Some(RowSelector::NoSelector(why)) => self.sheet.field(LABEL, &format!("None. {why}")),
+            Some(RowSelector::NoSelector(why)) => {
+                self.sheet.field(LABEL, &format!("None. {why} {INSTEAD}"))
+            }
             None => {}
         }
     }
@@ -365,6 +433,11 @@ impl Details<'_> {
             }
         }
     }
+}
+
+/// Its messages over their limit in the last hour, in both directions.
+fn over_limit(group: &GroupReport) -> u64 {
+    group.sent.traffic.latest.hour.refused + group.received.traffic.latest.hour.refused
 }
 
 fn sums(sums: &Count) -> String {

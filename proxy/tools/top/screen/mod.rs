@@ -35,6 +35,7 @@ use self::controls::Controls;
 use super::filter::Filter;
 use super::tables::{TableScope, Tone};
 use crate::tools::report::Report;
+use crate::tools::report::records::FoundRecords;
 use crate::tools::shared::text::exact_limit;
 
 #[derive(Debug)]
@@ -46,6 +47,11 @@ pub(super) struct Screen {
     /// Whether the last question to sizegate got no answer.
     is_old: bool,
     controls: Controls,
+    /// The filter for the records that were drawn last.
+    wanted: String,
+    /// The filter of the latest search, and the time of the report that was shown then.
+    searched: Option<(String, SystemTime)>,
+    found: Option<FoundRecords>,
 }
 
 impl Screen {
@@ -56,6 +62,9 @@ impl Screen {
             next: None,
             is_old: false,
             controls: Controls::new(filter),
+            wanted: String::new(),
+            searched: None,
+            found: None,
         }
     }
 
@@ -65,6 +74,23 @@ impl Screen {
         if let Some(report) = answer {
             self.next = Some((report, now));
         }
+    }
+
+    /// The filter with which sizegate should search its records, once for each filter and each report.
+    pub(super) fn next_search(&mut self) -> Option<String> {
+        if self.wanted.is_empty() || self.report.records.as_ref()?.has_all() {
+            self.found = None;
+            self.searched = None;
+            return None;
+        }
+        let search = Some((self.wanted.clone(), self.taken));
+        let is_new = search != self.searched;
+        self.searched = search;
+        is_new.then(|| self.wanted.clone())
+    }
+
+    pub(super) fn show_found(&mut self, found: FoundRecords) {
+        self.found = Some(found);
     }
 
     /// Applies a key to what was drawn last. Breaks if the user quits.
@@ -103,13 +129,18 @@ impl Screen {
             report: &self.report,
             filter: Filter::new(&self.report, &query.filter),
             query,
+            found: self.found.as_ref(),
             limit: exact_limit,
             is_printed: false,
         };
-        match overlay {
+        let of_details = match overlay {
             Some(overlay) => views::draw_overlay(&scope, *view, overlay, cursor, body, buffer),
-            None => views::draw(&scope, *view, cursor, body, buffer),
-        }
+            None => {
+                views::draw(&scope, *view, cursor, body, buffer);
+                None
+            }
+        };
+        self.wanted = of_details.unwrap_or_else(|| query.filter.trim().to_owned());
 
         if self.is_old {
             buffer.set_style(body, Style::new().dim());

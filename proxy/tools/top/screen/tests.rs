@@ -8,6 +8,7 @@ use unicode_width::UnicodeWidthStr;
 
 use super::*;
 use crate::services::traffic::ProblemKind;
+use crate::tools::live::facts::Facts;
 use crate::tools::report::collect::Suggestion;
 use crate::tools::snapshot::Snapshots;
 use crate::tools::tests::site::{TestSite, on_paused_clock};
@@ -18,6 +19,8 @@ pub(crate) struct Desk {
     screen: Screen,
     pub(crate) size: (u16, u16),
     buffer: Buffer,
+    /// Answers the searches in the records.
+    pub(crate) sizegate: Option<Facts>,
 }
 
 impl Desk {
@@ -31,6 +34,7 @@ impl Desk {
             screen,
             size: (80, 24),
             buffer: Buffer::default(),
+            sizegate: None,
         };
         desk.draw();
         desk
@@ -62,6 +66,11 @@ impl Desk {
         self.buffer = Buffer::empty(Rect::new(0, 0, width, height));
         self.screen
             .draw(&mut self.buffer, UNIX_EPOCH + Duration::from_secs(7));
+        if let (Some(filter), Some(facts)) = (self.screen.next_search(), &self.sizegate) {
+            self.screen.show_found(facts.search(&filter));
+            return self.draw();
+        }
+
         let mut text = String::new();
         for y in 0..height {
             let mut x = 0;
@@ -277,7 +286,7 @@ async fn steady_traffic_has_level_bars_in_a_young_slot() {
 #[test]
 fn a_filter_finds_each_kind_of_name_in_each_view_and_in_any_case() {
     let mut desk = Desk::new(shop());
-    for filter in ["UPLOAD", "wEb", "Mediq⌫a", "VIDEOS"] {
+    for filter in ["UPLOAD", "wEb", "Mediq⌫a"] {
         desk.press(&format!("/{filter}\n"));
         for _ in 0..8 {
             desk.expect(
@@ -292,6 +301,7 @@ fn a_filter_finds_each_kind_of_name_in_each_view_and_in_any_case() {
             );
         }
     }
+    desk.expect("4/VIDEOS\n", &["> videos uploader"]);
     desk.expect("3/TÜR", &["> camera", "!sensor"]);
     desk.expect("\x1b", &["camera", "sensor", "!Filter"]);
     desk.expect("/10.0.0.1\n", &["camera", "sensor"]);
@@ -360,16 +370,10 @@ fn the_details_of_a_client_explain_its_vanished_message() {
             "PROBLEMS: none",
         ],
     );
-    desk.expect(
-        "⇲",
-        &["Sender sensor (several clients)", "2 refused: 2Mi to dump"],
-    );
+    desk.expect("⇲", &["1 refused, 2Mi, to dump, limit 1Mi", "!several"]);
     desk.expect("\x1b", &["Filter: 0777"]);
     desk.expect("/0001\n", &["!refused"]);
-    desk.expect(
-        "\n",
-        &["Client id sensor-0001", "since 00:00 UTC: none listed"],
-    );
+    desk.expect("\n", &["Client id sensor-0001", "over their limit: none"]);
 }
 
 #[test]

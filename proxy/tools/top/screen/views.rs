@@ -14,7 +14,7 @@ use super::sheet::Sheet;
 use crate::tools::report::marks::WITHHELD;
 use crate::tools::report::timeline::SlotReport;
 use crate::tools::top::tables::{
-    Listing, Subject, TableScope, UNAVAILABLE, limits, problems, timeline, traffic,
+    Listing, Subject, TableScope, UNAVAILABLE, limits, problems, records, timeline, traffic,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,6 +78,11 @@ pub(super) fn draw(
         _ => None,
     };
 
+    let mut caveats = Sheet::new(area.width);
+    for caveat in listings.iter().flat_map(|listing| &listing.caveat) {
+        caveats.title(caveat);
+    }
+
     let mut notes = Sheet::new(area.width);
     for total in listings.iter().flat_map(|listing| &listing.total) {
         notes.text(total);
@@ -100,7 +105,8 @@ pub(super) fn draw(
         true => (timeline::RANKED + HEAD_LINES) as u16,
         false => 0,
     };
-    let [top, tables, busiest, bottom] = Layout::vertical([
+    let [first, top, tables, busiest, bottom] = Layout::vertical([
+        Length(caveats.height()),
         Length(chart_lines),
         for_tables,
         Length(busiest_lines),
@@ -108,6 +114,7 @@ pub(super) fn draw(
     ])
     .areas(area);
 
+    caveats.draw(&mut 0, first, buffer);
     chart::draw(scope, slot, top, buffer);
     cursor.draw(&listings, tables, buffer);
     if let Some(slot) = slot {
@@ -116,6 +123,7 @@ pub(super) fn draw(
     notes.draw(&mut 0, bottom, buffer);
 }
 
+/// Returns the filter for the records that it shows, if any.
 pub(super) fn draw_overlay(
     scope: &TableScope<'_>,
     view: View,
@@ -123,41 +131,49 @@ pub(super) fn draw_overlay(
     cursor: &Cursor,
     area: Rect,
     buffer: &mut Buffer,
-) {
+) -> Option<String> {
     let mut sheet = Sheet::new(area.width);
+    let mut wanted = None;
     match overlay.topic {
         OverlayKind::Help => help(&mut sheet, scope.report),
         OverlayKind::Details => match cursor.find(&listings(scope, view, usize::MAX)) {
-            Some((_, row)) => details(&mut sheet, scope, row),
+            Some((_, row)) => wanted = details(&mut sheet, scope, row),
             None => sheet.text("This row is no longer listed."),
         },
     }
     overlay.page = area.height.saturating_sub(1).into();
     sheet.draw(&mut overlay.first_line, area, buffer);
+    wanted
 }
 
 /// The overview has up to `most_attention` entries that need attention.
 fn listings<'a>(scope: &TableScope<'a>, view: View, most_attention: usize) -> Vec<Listing<'a>> {
     match view {
         View::Overview => {
-            let filter = &scope.filter;
-            let addresses = Some(traffic::named_addresses(scope)).filter(|it| !it.rows.is_empty());
-            // A search for an address or a client id must not end at the figures of a whole fleet.
-            let senders = match (filter.names_user(), filter.names_client()) {
-                (false, false) if addresses.is_some() => None,
-                (false, true) => Some(traffic::clients(scope)),
-                _ if scope.report.has_users => Some(traffic::users(scope)),
-                _ => Some(traffic::clients(scope)),
-            };
-            let attention = problems::current_attention(scope, most_attention);
-            [attention]
-                .into_iter()
-                .chain(senders)
-                .chain(addresses)
-                .collect()
+            let mut listings = vec![
+                problems::current_attention(scope, most_attention),
+                traffic::best(scope),
+            ];
+            let records = Some(scope)
+                .filter(|it| !it.filter.is_empty())
+                .map(records::records);
+            if let Some(records) = records.filter(|it| !it.rows.is_empty()) {
+                // An id finds nothing but its record.
+                listings.retain(|it| !it.rows.is_empty());
+                listings.push(records);
+            }
+            listings
         }
         View::Problems => {
-            let lists = [problems::oversized(scope), problems::problems(scope)].into_iter();
+            // The details of each entry have its sums. A snapshot has no records, so it lists the sums here.
+            let sums = scope
+                .report
+                .records
+                .is_none()
+                .then(|| problems::oversized(scope));
+            let lists = sums
+                .into_iter()
+                .chain([records::records(scope), problems::problems(scope)]);
             [problems::attention(scope)]
                 .into_iter()
                 .chain(lists.filter(|it| !it.rows.is_empty()))
@@ -193,6 +209,8 @@ fn notes(scope: &TableScope<'_>, view: View, cursor: &Cursor) -> Vec<String> {
                     format!("Other views have matches: {}.", others.join(", ")),
                 );
             }
+            let records = records::known(scope, scope.query.filter.trim());
+            notes.extend(records.map(|known| known.coverage));
             notes
         }
         View::Problems => Vec::from_iter(report.advertises_limits.then(|| WITHHELD.to_owned())),

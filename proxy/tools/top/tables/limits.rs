@@ -60,6 +60,7 @@ pub(crate) fn rules<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             (OVER_IN_WORDS, 3),
         ],
         sorted_by: None,
+        caveat: None,
         total: None,
         rows: rows.collect(),
     }
@@ -144,6 +145,7 @@ pub(crate) fn largest<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             (AGO, 3),
         ],
         sorted_by: Some(SIZE),
+        caveat: None,
         total: None,
         rows: rows.collect(),
     }
@@ -231,6 +233,7 @@ pub(crate) fn other_limits<'a>(scope: &TableScope<'a>) -> Listing<'a> {
         printed: vec![LIMIT, HOUR, DAY, MOST_FROM],
         shown: vec![(LIMIT, 0), (HOUR, 1), (DAY, 1), (MOST_FROM, 2)],
         sorted_by: None,
+        caveat: None,
         total: None,
         rows: rows.collect(),
     }

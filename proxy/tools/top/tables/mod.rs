@@ -4,6 +4,7 @@
 
 pub(super) mod limits;
 pub(super) mod problems;
+pub(super) mod records;
 pub(super) mod timeline;
 pub(super) mod traffic;
 
@@ -12,10 +13,12 @@ use std::collections::HashSet;
 use super::filter::Filter;
 use super::headings::VHOST;
 use super::query::{Query, Span};
+use crate::services::telemetry::Record;
 use crate::services::traffic::ProblemKind;
 use crate::settings::cli::counted;
 use crate::tools::report::attention::Attention;
 use crate::tools::report::marks::NO_USER;
+use crate::tools::report::records::FoundRecords;
 use crate::tools::report::timeline::SlotReport;
 use crate::tools::report::{
     AddressReport, ClientName, GroupReport, MessageReport, Report, RuleReport,
@@ -30,7 +33,9 @@ pub(crate) struct Listing<'a> {
     /// The columns of the screen, each with its rank. A narrow screen drops the highest ranks, and 0 is the row's name.
     pub(super) shown: Vec<(Heading, u8)>,
     pub(super) sorted_by: Option<Heading>,
-    /// The sums of the rows that a filter has kept.
+    /// What the reader must know before the rows, such as that none of them was searched for.
+    pub(super) caveat: Option<String>,
+    /// A sentence below the rows, such as their sums.
     pub(super) total: Option<String>,
     pub(super) rows: Vec<Row<'a>>,
 }
@@ -89,6 +94,7 @@ pub(super) enum Subject<'a> {
     Client(&'a GroupReport),
     Address(&'a AddressReport),
     Message(&'a MessageReport),
+    Record(&'a Record),
     Rule(&'a RuleReport),
     Attention(&'a Attention),
     Slot(&'a SlotReport),
@@ -123,6 +129,8 @@ pub(crate) struct TableScope<'a> {
     pub(super) report: &'a Report,
     pub(super) query: &'a Query,
     pub(super) filter: Filter<'a>,
+    /// The answer to the latest search in the records.
+    pub(super) found: Option<&'a FoundRecords>,
     /// Writes a limit. `--once` has no decimal units.
     pub(super) limit: fn(u64) -> String,
     /// Whether the rows are for `--once`, whose names scripts read.
@@ -254,12 +262,18 @@ pub(super) fn clients(report: &Report) -> String {
     }
 }
 
-/// What the first line says during a shutdown, and while the broker blocks publishers.
+/// What the first line says during an outage or a shutdown, and while the broker blocks publishers.
 pub(super) fn alarms(report: &Report) -> Vec<String> {
     let shutdown = report.shutting_down.then(|| "shutting down".to_owned());
     let reason = report.blocked_reason.as_ref();
     let block = reason.map(|reason| format!("{}: {}", ProblemKind::Blocked, printable(reason)));
-    shutdown.into_iter().chain(block).collect()
+    let kinds = [
+        ProblemKind::BrokerUnreachable,
+        ProblemKind::LoginsUnanswered,
+    ];
+    let outage = report.problems.iter().find(|it| kinds.contains(&it.kind));
+    let outage = outage.map(|it| format!("{} for {}", it.kind, age(it.age_seconds)));
+    outage.into_iter().chain(shutdown).chain(block).collect()
 }
 
 /// The hour and the minute of some seconds since 1970, in UTC as in the log.

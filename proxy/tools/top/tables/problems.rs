@@ -2,10 +2,10 @@
 
 use super::{Listing, Row, Subject, TableScope, Tone};
 use crate::services::traffic::{Outdated, ProblemReport, Recency};
+use crate::tools::report::OversizedReport;
 use crate::tools::report::attention::Severity;
 use crate::tools::report::links::linked;
-use crate::tools::report::{IdsReport, OversizedReport};
-use crate::tools::shared::text::{Heading, age, bytes, count, with_backlog, with_hint, with_mark};
+use crate::tools::shared::text::{age, bytes, count, with_backlog, with_hint, with_mark};
 use crate::tools::top::headings::*;
 use crate::tools::top::query::Span;
 
@@ -152,6 +152,7 @@ pub(crate) fn problems<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             (DETAIL, 4),
         ],
         sorted_by: None,
+        caveat: None,
         total: None,
         rows: rows.collect(),
     }
@@ -190,33 +191,6 @@ pub(crate) fn problem_detail(problem: &ProblemReport) -> String {
     with_mark(&text, problem.outdated)
 }
 
-/// The ids of the message that the filter asks for, or else those of the latest one. Only the details list the others.
-fn id_cells(scope: &TableScope<'_>, entry: &OversizedReport) -> Vec<(Heading, String)> {
-    let all = &entry.ids;
-    let is_wanted = |ids: &IdsReport| ids.texts().any(|id| scope.filter.names(id));
-    let mut others = Vec::from_iter(all);
-    if others.is_empty() {
-        return Vec::new();
-    }
-    let shown = others.remove(all.iter().position(is_wanted).unwrap_or(0));
-    let others = Vec::from_iter(others.into_iter().flat_map(IdsReport::texts));
-
-    // The row has the size of its largest message.
-    let with_size = |id: &String| match shown.size == entry.message.size {
-        true => id.clone(),
-        false => format!("{id} ({})", bytes(shown.size)),
-    };
-    let cells = [
-        (MESSAGE_ID, shown.message_id.as_ref().map(with_size)),
-        (CORRELATION_ID, shown.correlation_id.as_ref().map(with_size)),
-        (OTHER_IDS, (!others.is_empty()).then(|| others.join(", "))),
-    ];
-    let present = cells
-        .into_iter()
-        .filter_map(|(heading, text)| Some((heading, text?)));
-    present.collect()
-}
-
 pub(crate) fn oversized<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     let rows = kept_oversized(scope).map(|entry| {
         let message = &entry.message;
@@ -243,7 +217,6 @@ pub(crate) fn oversized<'a>(scope: &TableScope<'a>) -> Listing<'a> {
         ];
         cells.extend(scope.vhosts(&client.vhost));
         cells.extend(entry.node.clone().map(|node| (NODE, node)));
-        cells.extend(id_cells(scope, entry));
 
         let sender = client.user.as_ref().unwrap_or(&client.name);
         let key = (
@@ -272,18 +245,7 @@ pub(crate) fn oversized<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     Listing {
         title,
         printed: vec![
-            AGO,
-            COUNT,
-            SIZE,
-            LIMIT,
-            NODE,
-            VHOST,
-            CLIENT,
-            ADDRESS,
-            RULE,
-            RESULT,
-            MESSAGE_ID,
-            CORRELATION_ID,
+            AGO, COUNT, SIZE, LIMIT, NODE, VHOST, CLIENT, ADDRESS, RULE, RESULT,
         ],
         shown: vec![
             (WHO, 0),
@@ -297,10 +259,9 @@ pub(crate) fn oversized<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             (AGO, 3),
             (RULE, 6),
             (RESULT, 4),
-            (MESSAGE_ID, 5),
-            (CORRELATION_ID, 5),
         ],
         sorted_by: None,
+        caveat: None,
         total: None,
         rows: rows.collect(),
     }

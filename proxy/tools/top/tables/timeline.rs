@@ -94,6 +94,7 @@ pub(crate) fn slots<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             (MOST_MESSAGES, most_messages),
         ],
         sorted_by: None,
+        caveat: None,
         total: None,
         rows: rows.collect(),
     }

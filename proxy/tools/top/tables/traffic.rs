@@ -9,8 +9,10 @@ use super::{
 };
 use crate::services::traffic::Count;
 use crate::settings::cli::counted;
+use crate::tools::report::wanted::Match;
 use crate::tools::report::{AddressReport, GroupReport};
 use crate::tools::shared::text::{Heading, bytes, count};
+use crate::tools::top::filter::TrafficTable;
 use crate::tools::top::headings::*;
 use crate::tools::top::query::{Measure, Sort, Span};
 
@@ -30,8 +32,15 @@ fn groups<'a>(scope: &TableScope<'a>, heading: Heading, groups: &[&'a GroupRepor
         }
         sort => sort,
     };
-    let mut rows = Vec::from_iter(groups.iter().map(|row| group(scope, heading, row, sort)));
-    rows.sort_by_key(|(order, _)| Reverse(*order));
+    let matches = Vec::from_iter(groups.iter().map(|row| scope.filter.own_match(row)));
+    let rows = groups.iter().map(|row| group(scope, heading, row, sort));
+    let mut rows = Vec::from_iter(matches.iter().zip(rows));
+    rows.sort_by_key(|(quality, (order, _))| Reverse((**quality == Match::Exact, *order)));
+    let table = match heading {
+        USER => TrafficTable::Users,
+        _ => TrafficTable::Clients,
+    };
+    let counts_only_matches = matches.iter().all(|it| *it == Match::Exact);
 
     let (volume, opposite) = match query.direction {
         Direction::ToBroker => (SENT, RECEIVED),
@@ -73,7 +82,8 @@ fn groups<'a>(scope: &TableScope<'a>, heading: Heading, groups: &[&'a GroupRepor
             scope.covered(query.span)
         ),
         printed,
-        total: total(scope, groups),
+        caveat: without_own_row(scope, table, &matches),
+        total: total(scope, table, groups).filter(|_| counts_only_matches),
         shown: vec![
             (heading, 0),
             (VHOST, 5),
@@ -94,11 +104,38 @@ fn groups<'a>(scope: &TableScope<'a>, heading: Heading, groups: &[&'a GroupRepor
             (RULE, 10),
         ],
         sorted_by: Some(sorted_by),
-        rows: rows.into_iter().map(|(_, row)| row).collect(),
+        rows: rows.into_iter().map(|(_, (_, row))| row).collect(),
     }
 }
 
-fn total(scope: &TableScope<'_>, groups: &[&GroupReport]) -> Option<String> {
+/// Says that the kept rows of a table, which match so well, are not what was searched for.
+fn without_own_row(
+    scope: &TableScope<'_>,
+    table: TrafficTable,
+    matches: &[Match],
+) -> Option<String> {
+    if matches.is_empty() || matches.contains(&Match::Exact) {
+        return None;
+    }
+
+    let why = match table {
+        _ if is_full(scope, table) => ", whose table is full",
+        TrafficTable::Addresses => ", which are sampled",
+        TrafficTable::Users | TrafficTable::Clients => "",
+    };
+    Some(format!(
+        "\"{}\" has no row among the {}{why}. These rows are only similar or related.",
+        scope.query.filter.trim(),
+        table.name()
+    ))
+}
+
+fn is_full(scope: &TableScope<'_>, table: TrafficTable) -> bool {
+    let mut full = scope.report.full_tables.iter();
+    full.any(|name| name == table.name())
+}
+
+fn total(scope: &TableScope<'_>, table: TrafficTable, groups: &[&GroupReport]) -> Option<String> {
     if scope.filter.is_empty() || groups.is_empty() {
         return None;
     }
@@ -108,11 +145,8 @@ fn total(scope: &TableScope<'_>, groups: &[&GroupReport]) -> Option<String> {
         .iter()
         .map(|group| *query.span.of(&group.way(query.direction).traffic.latest));
     let sums = counts.fold(Count::default(), Count::plus);
-    let bound = bound(
-        groups
-            .iter()
-            .any(|group| *query.span.of(&group.is_lower_bound)),
-    );
+    let is_partial = |group: &&GroupReport| *query.span.of(&group.is_lower_bound);
+    let bound = bound(is_full(scope, table) || groups.iter().any(is_partial));
     Some(format!(
         "Total of these rows: {bound}{} {} in {bound}{}, {bound}{} over the limit.",
         bytes(sums.bytes),
@@ -208,17 +242,13 @@ fn group<'a>(
     ([order, forwarded], row)
 }
 
-pub(crate) fn addresses<'a>(scope: &TableScope<'a>, sort: Sort) -> Listing<'a> {
-    address_listing(
-        scope,
-        scope.filter.addresses(&scope.report.by_address),
-        sort,
-    )
-}
-
-/// The addresses that the filter names, with their senders.
-pub(crate) fn named_addresses<'a>(scope: &TableScope<'a>) -> Listing<'a> {
-    let mut listing = address_listing(scope, scope.filter.named_addresses(), scope.query.sort);
+/// The table that answers the filter best, for the first screen. An address has its senders there.
+pub(crate) fn best<'a>(scope: &TableScope<'a>) -> Listing<'a> {
+    let mut listing = match scope.filter.best_table() {
+        TrafficTable::Users => return users(scope),
+        TrafficTable::Clients => return clients(scope),
+        TrafficTable::Addresses => addresses(scope, scope.query.sort),
+    };
     for column in &mut listing.shown {
         if column.0 == USERS {
             *column = (SENDERS, 1);
@@ -227,18 +257,17 @@ pub(crate) fn named_addresses<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     listing
 }
 
-fn address_listing<'a>(
-    scope: &TableScope<'a>,
-    mut kept: Vec<&'a AddressReport>,
-    sort: Sort,
-) -> Listing<'a> {
+pub(crate) fn addresses<'a>(scope: &TableScope<'a>, sort: Sort) -> Listing<'a> {
     let has_estimates = scope
         .report
         .by_address
         .iter()
         .any(|entry| entry.load.is_some());
     let (sorted_by, title, order) = address_order(scope, sort, has_estimates);
-    kept.sort_by_key(|entry| Reverse(order(entry)));
+    let quality = |entry: &AddressReport| scope.filter.address_match(entry);
+    let mut kept = scope.filter.addresses(&scope.report.by_address);
+    kept.sort_by_cached_key(|entry| Reverse((quality(entry) == Match::Exact, order(entry))));
+    let matches = Vec::from_iter(kept.iter().map(|entry| quality(entry)));
 
     let rows = kept.into_iter().map(|entry| {
         let sampled = bound(entry.largest_is_lower_bound);
@@ -261,8 +290,12 @@ fn address_listing<'a>(
             ),
         ];
         if has_estimates {
-            let messages = entry.load.map_or("-".into(), |load| count(load.messages));
-            let bytes = entry.load.map_or("-".into(), |load| bytes(load.bytes));
+            let [messages, bytes] = match entry.load {
+                None => ["-"; 2].map(str::to_owned),
+                // Scripts read the numbers.
+                Some(_) if entry.is_quiet && !scope.is_printed => ["<1%"; 2].map(str::to_owned),
+                Some(load) => [count(load.messages), bytes(load.bytes)],
+            };
             cells.extend([(ESTIMATED_MESSAGES, messages), (ESTIMATED_BYTES, bytes)]);
         }
         cells.extend(scope.vhosts(&entry.vhosts));
@@ -296,6 +329,7 @@ fn address_listing<'a>(
             (RULE, 6),
         ],
         sorted_by: Some(sorted_by),
+        caveat: without_own_row(scope, TrafficTable::Addresses, &matches),
         total: None,
         rows: rows.collect(),
     }

@@ -1,0 +1,127 @@
+//! Searches the records of refusals, for `sizegate refusals`, `top` and the page.
+//!
+//! A report has only the newest records, because the views ask for it every two seconds. They ask for a search separately.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::UNIX_EPOCH;
+
+use policy::SelectorKind as Kind;
+use serde::{Deserialize, Serialize};
+
+use super::search::terms;
+use super::wanted::{Match, Wanted};
+use crate::services::telemetry::{Account, Record, RecordList, Timestamp};
+
+/// The answer to a search.
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct FoundRecords {
+    /// What was searched for; empty for the newest records.
+    pub(crate) filter: String,
+    /// The number of all matching records, of which `records` may have only the first.
+    pub(crate) matches: usize,
+    /// Exact matches first, and otherwise the newest first.
+    #[cfg_attr(test, ts(type = "Array<object>"))]
+    pub(crate) records: Vec<Arc<Record>>,
+    /// No later refusal is missing, except for the senders in `shortened`.
+    #[cfg_attr(test, ts(as = "String"))]
+    pub(crate) complete_since: Timestamp,
+    /// The senders that have lost later records, in words, each with the time of the latest of these.
+    #[cfg_attr(test, ts(as = "Vec<(String, String)>"))]
+    pub(crate) shortened: Vec<(String, Timestamp)>,
+}
+
+impl FoundRecords {
+    /// Up to `most` records of a list that match a filter.
+    pub(crate) fn search(list: &RecordList, filter: &str, most: usize) -> Self {
+        let found = matching(&list.records, filter);
+        let senders = list.shortened.iter().take(MAX_NAMED + 1).enumerate();
+        let shortened = senders.map(|(at, (account, until))| match at {
+            MAX_NAMED => ("further senders".to_owned(), *until),
+            _ => (sender(account), *until),
+        });
+        Self {
+            filter: filter.to_owned(),
+            matches: found.len(),
+            records: found.into_iter().take(most).cloned().collect(),
+            complete_since: list.complete_since,
+            shortened: shortened.collect(),
+        }
+    }
+
+    /// Whether these are all records, so that any search can do without sizegate.
+    pub(crate) fn has_all(&self) -> bool {
+        self.filter.is_empty() && self.matches == self.records.len()
+    }
+
+    /// Says since when no record is missing.
+    pub(crate) fn coverage(&self) -> String {
+        let since = to_the_second(self.complete_since);
+        let mut text = format!("The records are complete since {since}.");
+        for (sender, until) in &self.shortened {
+            let until = to_the_second(*until);
+            text += &format!(" Those of {sender} are complete only after {until}.");
+        }
+        text
+    }
+}
+
+/// The records that match a filter. Exact matches come first, and otherwise the order stays.
+pub(crate) fn matching<'a>(records: &'a [Arc<Record>], filter: &str) -> Vec<&'a Arc<Record>> {
+    let wanted = Wanted::new(filter);
+    if wanted.is_empty() {
+        return records.iter().collect();
+    }
+
+    let judged = records.iter().map(|it| (wanted.compare(terms_of(it)), it));
+    let mut found = Vec::from_iter(judged.filter(|(quality, _)| *quality != Match::Missing));
+    found.sort_by_key(|(quality, _)| Reverse(*quality));
+    found.into_iter().map(|(_, record)| record).collect()
+}
+
+/// Whether a filter matches whole names or ids of a record.
+pub(crate) fn is_exact(record: &Record, filter: &str) -> bool {
+    Wanted::new(filter).compare(terms_of(record)) == Match::Exact
+}
+
+/// `recordTerms` in `top/page/terms.js` has the same ones.
+fn terms_of(record: &Record) -> impl Iterator<Item = String> {
+    let (context, message) = (&record.context, &record.message);
+    let texts = [
+        &message.message_id,
+        &message.correlation_id,
+        &context.claimed_name,
+    ];
+    terms("text", texts.into_iter().flatten())
+        .chain(terms(Kind::User, &context.user))
+        .chain(terms(Kind::Client, &context.client))
+        .chain(terms(Kind::Vhost, &context.vhost))
+        .chain(terms(Kind::Group, &context.group))
+        .chain(terms(Kind::Peer, [context.peer.ip()]))
+        .chain(terms(Kind::Address, &message.address))
+}
+
+fn sender(account: &Account) -> String {
+    match account {
+        Account::User {
+            name,
+            vhost: Some(vhost),
+        } => format!("the user {name} in {vhost}"),
+        Account::User { name, vhost: None } => format!("the user {name}"),
+        Account::Peer(ip) => ip.to_string(),
+    }
+}
+
+/// A time as in the log, without its fraction.
+pub(crate) fn to_the_second(time: Timestamp) -> String {
+    humantime::format_rfc3339_seconds(time.0.max(UNIX_EPOCH)).to_string()
+}
+
+/// The records in each report.
+pub(crate) const MAX_NEWEST: usize = 20;
+/// The records in the answer to a view's search.
+pub(crate) const MAX_FOUND: usize = 200;
+/// The bytes of a filter that a running sizegate reads. Each word costs a comparison with all records.
+pub(crate) const MAX_FILTER: usize = 1_024;
+const MAX_NAMED: usize = 3;
