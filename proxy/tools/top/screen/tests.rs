@@ -373,7 +373,8 @@ fn the_details_of_a_client_explain_its_vanished_message() {
     desk.expect("⇲", &["1 refused, 2Mi, to dump, limit 1Mi", "!several"]);
     desk.expect("\x1b", &["Filter: 0777"]);
     desk.expect("/0001\n", &["!refused"]);
-    desk.expect("\n", &["Client id sensor-0001", "over their limit: none"]);
+    desk.expect("\n", &["Client id sensor-0001"]);
+    desk.expect("⇲", &["over their limit: none"]);
 }
 
 #[test]

@@ -91,7 +91,10 @@ pub(super) fn draw(
         notes.text(&note);
     }
 
+    let mut rows = listings.iter().flat_map(|listing| &listing.rows);
     let chart_lines = match view {
+        // The chart would leave no room for the records that a search has found.
+        _ if rows.any(|row| matches!(row.subject, Subject::Record(_))) => 0,
         View::Overview => chart::height(scope, area.height) + chart::busiest_height(scope),
         _ if slot.is_some() => chart::height(scope, area.height),
         _ => 0,
