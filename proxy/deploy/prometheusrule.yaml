@@ -47,7 +47,7 @@ spec:
         - alert: SizegateLimitApproached
           # The last part has no vhost. It finds the messages that a reload has brought near a limit.
           expr: >-
-            sizegate_rule_near_limit_bytes / ignoring (vhost) group_left (sizegate_rule_limit_bytes > 0) >= 0.8
+            sizegate_rule_near_limit_bytes / ignoring (vhost) group_left () (sizegate_rule_limit_bytes > 0) >= 0.8
             or ignoring (vhost) sizegate_rule_largest_bytes / (sizegate_rule_limit_bytes > 0) >= 0.8
           labels:
             severity: warning

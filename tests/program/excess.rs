@@ -210,6 +210,23 @@ fn a_returned_message_has_the_text_and_is_not_forwarded_without_its_body() {
         .metric_becomes("sizegate_throttled_total", &labels, 1.0);
 }
 
+/// A close would cost the messages in flight, and a client may resend the same batch after each reconnect.
+#[test]
+fn a_rate_closes_no_mqtt_connection() {
+    let flags = [
+        "--rate=1msg/1h",
+        "--on-excess=refuse",
+        "--on-oversize=close",
+    ];
+    let node = Conversation::start(&flags);
+    let (mut client, mut broker) = node.greeted("mqtt");
+    let reading = message("mqtt", 0, 100);
+    pass_message("mqtt", &mut client, &mut broker, &reading);
+    client.send(&reading);
+    expect_refusal("mqtt", &mut client, "Rate exceeded");
+    pass(&mut client, &mut broker, &PINGREQ, "a later packet");
+}
+
 /// A resend that will soon pass is no loop, and the channel has to stay open for it.
 #[test]
 fn only_a_rate_that_stays_exhausted_ends_a_loop_of_resends() {

@@ -130,3 +130,33 @@ fn libraries_end_their_refused_flood_and_deliver_a_later_message() {
         }
     }
 }
+
+#[test]
+fn a_transaction_or_a_job_is_refused_for_a_rate_only_once_and_then_finishes() {
+    let rabbitmq = RabbitMq::shared(Release::V4);
+    let run = |scene: &str, port: u16, queue: &str| {
+        Running::client("flood.py", &[scene, &port.to_string(), queue])
+    };
+    let scenes = [
+        "transaction",
+        "reconnecting_transaction",
+        "worker",
+        "reconnecting_worker",
+    ];
+    let running = scenes.map(|scene| {
+        let queue = format!("flood-{scene}");
+        rabbitmq.declare(&queue);
+        run("jobs", rabbitmq.address.port(), &queue).finish();
+        let sidecar = Sidecar::start(rabbitmq.address, &["--rate=2msg/5s", "--on-excess=refuse"]);
+        (run(scene, sidecar.listen().port(), &queue), sidecar)
+    });
+
+    for (client, sidecar) in running {
+        client.finish();
+        let events = ["refused", "delayed"].map(|event| {
+            let metrics = sidecar.metrics();
+            metrics.value("sizegate_throttled_total", &[("event", event)])
+        });
+        assert!(events[0] == 1.0 && events[1] > 0.0, "{events:?}");
+    }
+}

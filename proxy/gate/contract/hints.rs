@@ -16,6 +16,8 @@ pub struct Hints {
     pub missed_answer: Option<MissedAnswer>,
     /// Whether the sender's channel has an open job that it may acknowledge in spite of the refusal.
     pub is_job_at_risk: bool,
+    /// Whether a rate has refused a part of a transaction or a job, which its sender is likely to repeat as a whole.
+    pub is_part_of_work: bool,
     /// Why sizegate does more than refuse the message, although the mode is `reject`.
     pub escalation: Option<Escalation>,
 }

@@ -90,7 +90,7 @@ impl From<OnOversize> for ClientAction {
 }
 
 /// What happens to a message beyond its sender's rate (`--on-excess`).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum OnExcess {
     /// It waits until the rate has room for it.
     #[default]

@@ -121,8 +121,6 @@ impl Admission {
         let policy = &parts.shared.settings().policy;
         let has_rules = policy.quotas().is_some() || policy.denials().is_some();
         if admission.is_none() && !has_rules {
-            // A client whose rates refuse needs no admission to keep them.
-            parts.record.set_refusing_rates(None, &mut *parts.gate);
             return;
         }
 
@@ -164,6 +162,10 @@ impl Admission {
             if let Some(handshake) = handshake.filter(|_| self.is_denied() != was_denied) {
                 handshake.set_denied(!was_denied);
             }
+        }
+
+        if (parts.record.refusing_rates()).is_some_and(RefusingRates::is_spared) {
+            self.delay_instead(parts);
         }
 
         // The connection or the program ends. The client must no longer count against other clients, and its waiting is
@@ -407,6 +409,17 @@ impl Admission {
     fn apply_leniently<S: Socket>(&mut self, policy: &Policy, parts: &mut ConnectionParts<S>) {
         let grant = self.ask(policy, Leniency::Always, parts);
         self.admit(grant.expect("a lenient request succeeds"), policy, parts);
+    }
+
+    /// Gives a spared client its rates that delay. A denial that a reload has just added is left to that reload.
+    #[cold]
+    fn delay_instead<S: Socket>(&mut self, parts: &mut ConnectionParts<S>) {
+        let policy = &parts.shared.settings().policy;
+        if let AdmissionState::Admitted = self.state
+            && let Ok(grant) = self.ask(policy, Leniency::Always, parts)
+        {
+            self.admit(grant, policy, parts);
+        }
     }
 
     /// What the rules give the client, or why it has to wait.

@@ -53,10 +53,10 @@ impl Request<'_> {
         if let Some(who) = names.identities.first() {
             self.record_origin(&shares, who);
         }
-        grant.on_excess = names.on_excess;
+        grant.on_excess = self.on_excess(&shares, &names);
         // Only the login waits for what earlier connections have sent. Once the broker has accepted it, the client may
         // have sent a backlog and left, and waiting for that backlog would lose its remaining messages.
-        if self.is_login && self.leniency != Leniency::Always && names.on_excess == OnExcess::Delay
+        if self.is_login && self.leniency != Leniency::Always && grant.on_excess == OnExcess::Delay
         {
             self.check_debts()?;
         }
@@ -73,7 +73,9 @@ impl Request<'_> {
                 // Any client can send another's name, and would use up that name's rate. So only an accepted client is
                 // charged.
                 if is_accepted {
-                    grant.rates.push(self.rate(quota, owner, &names));
+                    grant
+                        .rates
+                        .push(self.rate(quota, owner, grant.on_excess, &names));
                 }
                 continue;
             }
@@ -96,6 +98,19 @@ impl Request<'_> {
         }
 
         Ok(grant)
+    }
+
+    /// The mode that the rules choose, unless a refusal has recently cost the client a transaction or a job.
+    fn on_excess(&self, shares: &[(&Quota, u64)], names: &QuotaNames<'_>) -> OnExcess {
+        let usage = self.usage;
+        let is_spared = |&(quota, owner): &(&Quota, u64)| {
+            let debt = usage.debts.of(usage.debtor(quota, owner, names));
+            debt.is_spared(usage.now())
+        };
+        match names.on_excess {
+            OnExcess::Refuse if !shares.iter().any(is_spared) => OnExcess::Refuse,
+            _ => OnExcess::Delay,
+        }
     }
 
     /// Fails while the client's earlier connections are over a minute ahead of their rate.
@@ -155,11 +170,12 @@ impl Request<'_> {
     }
 
     /// A rate of the client, with its owner's bucket.
-    fn rate(&self, quota: &Quota, owner: u64, names: &QuotaNames<'_>) -> Rate {
-        // A dry run has buckets of its own, because it charges them in another way.
+    fn rate(&self, quota: &Quota, owner: u64, mode: OnExcess, names: &QuotaNames<'_>) -> Rate {
+        // A dry run has buckets of its own, because it charges them in another way. So has each mode, because a delayed
+        // client takes each credit at once, and would leave none to a neighbour that is refused instead.
         let is_enforced = super::is_enforced(self.policy);
         let usage = self.usage;
-        let key = |owner: Option<u64>| usage.hasher.hash_one((quota, owner, is_enforced));
+        let key = |owner: Option<u64>| usage.hasher.hash_one((quota, owner, is_enforced, mode));
 
         // Owners share the second bucket when the table is full.
         let keys = [key(Some(owner)), key(None)];

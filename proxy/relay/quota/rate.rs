@@ -69,6 +69,14 @@ impl Rate {
         }
     }
 
+    /// See [`Debt::spare`].
+    pub(super) fn spare(&self) {
+        let now = self.usage.now();
+        self.usage
+            .debts
+            .change(self.debtor, now, |debt| debt.spare(now));
+    }
+
     pub(super) fn debt(&self) -> Debt {
         self.debt
     }

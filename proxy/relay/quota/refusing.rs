@@ -7,6 +7,10 @@
 //! With --rate 1Ki/s, a client sends at once:
 //!     600 bytes pass, 600 are refused, 300 pass, and 2,000 can never pass
 //! ```
+//!
+//! A transaction or a job is repeated as a whole after a refusal. Each attempt would use up the new allowance with its
+//! first messages, so none would ever finish, and a quorum queue would drop the job. Such a client is therefore *spared*
+//! after its first refusal: its rates delay it instead.
 
 use std::time::Duration;
 
@@ -24,12 +28,19 @@ pub(in crate::relay) struct RefusingRates {
     start: Instant,
     /// At least one.
     rates: Vec<Rate>,
+    is_spared: bool,
 }
 
 impl RefusingRates {
     /// None without a rate.
     pub(in crate::relay) fn new(rates: Vec<Rate>, start: Instant) -> Option<Box<Self>> {
-        (!rates.is_empty()).then(|| Box::new(Self { start, rates }))
+        (!rates.is_empty()).then(|| {
+            Box::new(Self {
+                start,
+                rates,
+                is_spared: false,
+            })
+        })
     }
 
     /// The rule of any of them.
@@ -43,8 +54,7 @@ impl RefusingRates {
         let exceeded = self.rates.iter().filter_map(|rate| {
             let wait = rate.bucket.wait_for(now, message.of(rate.kind));
             let retry = match wait.map(Duration::from_nanos) {
-                // A flooder asks so often that it would take each credit before a delayed neighbour wakes up.
-                Some(Duration::ZERO) if !rate.bucket.is_awaited() => return None,
+                Some(Duration::ZERO) => return None,
                 Some(wait) if wait <= SOON => Retry::Soon,
                 Some(_) => Retry::Late,
                 None => Retry::Never,
@@ -53,6 +63,17 @@ impl RefusingRates {
         });
         let (rule, retry) = exceeded.max_by_key(|&(_, retry)| retry)?;
         Some((rule.clone(), retry))
+    }
+
+    /// Makes the client's next request for admission find rates that delay.
+    pub(in crate::relay) fn spare(&mut self) {
+        self.rates.iter().for_each(Rate::spare);
+        self.is_spared = true;
+    }
+
+    /// Whether that request is due.
+    pub(in crate::relay) fn is_spared(&self) -> bool {
+        self.is_spared
     }
 
     pub(in crate::relay) fn charge(&self, Load { messages, bytes }: Load) {

@@ -172,6 +172,10 @@ impl ConnectionRecord {
         self.refusing_rates = rates;
     }
 
+    pub(super) fn refusing_rates(&self) -> Option<&RefusingRates> {
+        self.refusing_rates.as_deref()
+    }
+
     #[inline]
     pub(super) fn is_traced(&self) -> bool {
         self.tracer.is_on()
@@ -570,6 +574,14 @@ impl Observer for ConnectionRecord {
 
     fn over_limit(&mut self, refusal: Refusal, hints: Hints) {
         if refusal.reason != RefusalReason::Size {
+            // A delay of more than seconds would look like a hang.
+            if let Some(rates) = &mut self.refusing_rates
+                && hints.is_part_of_work
+                && refusal.reason == RefusalReason::Rate(Retry::Soon)
+                && refusal.verdict == VerdictKind::Denied
+            {
+                rates.spare();
+            }
             return messages::add_over_rate(&mut self.unlogged, refusal, hints);
         }
         self.traffic.name_refusal(&refusal.ids);

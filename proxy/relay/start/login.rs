@@ -217,7 +217,8 @@ impl Login {
         // A client to which no rule applies pays nothing from now on.
         let pacer = parts.directions.pacer();
         pacer.take_if(|pacer| pacer.is_done());
-        self.admission.take_if(|it| it.is_done() && pacer.is_none());
+        let has_rates = pacer.is_some() || parts.record.refusing_rates().is_some();
+        self.admission.take_if(|it| it.is_done() && !has_rates);
 
         if let Consequence::End(ending) = consequence {
             parts.end_without_broker(ending);

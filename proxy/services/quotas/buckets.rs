@@ -69,11 +69,6 @@ impl Bucket {
         Some(owed.saturating_sub(room))
     }
 
-    /// Whether a delayed connection waits for the next credit.
-    pub(crate) fn is_awaited(&self) -> bool {
-        self.queue.available_permits() == 0
-    }
-
     /// When there is credit again.
     pub(crate) fn ready_at(&self) -> Nanos {
         self.ready_if_full_at(self.full_at())

@@ -29,6 +29,8 @@ pub(crate) struct Debt {
     paid_at: Nanos,
     /// When the allowance would be full again if it had been charged instead.
     full_at: Nanos,
+    /// Until this time, the client is delayed although its rates would refuse.
+    spared_until: Nanos,
 }
 
 /// The time until a debt is paid, as the log shows it.
@@ -92,6 +94,15 @@ impl Debt {
         self.paid_at > now.saturating_add(LARGE_DEBT)
     }
 
+    /// Lets the rate delay the client instead of refusing it, also after a reconnect.
+    pub(crate) fn spare(&mut self, now: Nanos) {
+        self.spared_until = now.saturating_add(SPARED);
+    }
+
+    pub(crate) fn is_spared(self, now: Nanos) -> bool {
+        self.spared_until > now
+    }
+
     /// None once it is paid.
     pub(crate) fn open(self, now: Nanos) -> Option<OpenDebt> {
         (self.paid_at > now).then(|| OpenDebt(Duration::from_nanos(self.paid_at - now)))
@@ -118,7 +129,9 @@ impl Debts {
         let table = &mut *lock(&self.0);
         if now >= table.next_sweep {
             table.next_sweep = now + SECOND;
-            table.clients.retain(|_, debt| debt.paid_at > now);
+            table
+                .clients
+                .retain(|_, debt| debt.paid_at > now || debt.is_spared(now));
         }
 
         if table.clients.len() < MAX_DEBTORS || table.clients.contains_key(&debtor) {
@@ -131,6 +144,8 @@ impl Debts {
 pub(super) const MAX_DEBT: Nanos = 120 * SECOND;
 /// A smaller debt only delays messages.
 pub(super) const LARGE_DEBT: Nanos = 60 * SECOND;
+/// Long enough for the reconnect of a worker that backs off.
+const SPARED: Nanos = 120 * SECOND;
 /// The full table takes about 1 MiB.
 const MAX_DEBTORS: usize = 20_000;
 

@@ -72,6 +72,48 @@ def kombu(confirms):
         producer.publish(LAST, routing_key=queue, retry=True)
 
 
+def work(in_transaction, reconnects):
+    """Repeats a unit of two messages at once, until it has succeeded three times. The burst holds one unit."""
+    from pika import BlockingConnection, URLParameters
+    from pika.exceptions import ChannelClosedByBroker, ChannelWrongStateError
+
+    connection, done, failures = BlockingConnection(URLParameters(url + "%2F")), 0, 0
+    while done < 3:
+        try:
+            channel = connection.channel()
+            if in_transaction:
+                channel.tx_select()
+            else:
+                job, *_ = channel.basic_get(queue + "-jobs")
+            for body in FLOOD[:2]:
+                channel.basic_publish("", queue, body)
+            if in_transaction:
+                channel.tx_commit()
+            else:
+                channel.basic_ack(job.delivery_tag)
+                channel.basic_qos()
+            done += 1
+        except (ChannelClosedByBroker, ChannelWrongStateError):
+            failures += 1
+            assert failures == 1, "the unit is refused again"
+            if reconnects:
+                connection.close()
+                connection = BlockingConnection(URLParameters(url + "%2F"))
+    connection.close()
+
+
+def jobs():
+    """Fills the queue of a worker."""
+    from pika import BlockingConnection, URLParameters
+
+    with BlockingConnection(URLParameters(url + "%2F")) as connection:
+        channel = connection.channel()
+        channel.confirm_delivery()
+        channel.queue_declare(queue + "-jobs", durable=True)
+        for body in FLOOD[:3]:
+            channel.basic_publish("", queue + "-jobs", body)
+
+
 def proton():
     from proton import Message
     from proton.utils import BlockingConnection, SendException
@@ -96,4 +138,9 @@ def proton():
     "kombu": lambda: kombu(False),
     "kombu_confirms": lambda: kombu(True),
     "proton": proton,
+    "jobs": jobs,
+    "transaction": lambda: work(in_transaction=True, reconnects=False),
+    "reconnecting_transaction": lambda: work(in_transaction=True, reconnects=True),
+    "worker": lambda: work(in_transaction=False, reconnects=False),
+    "reconnecting_worker": lambda: work(in_transaction=False, reconnects=True),
 }[library]()

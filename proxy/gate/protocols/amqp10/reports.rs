@@ -6,12 +6,10 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use policy::{Action, OnOversize};
+use policy::Action;
 
 use super::store::LinkId;
-use crate::contract::{
-    Direction, Escalation, Hints, MissedAnswer, Recorder, Refusal, RefusalReason, Remedy,
-};
+use crate::contract::{Direction, Hints, MissedAnswer, Recorder, Refusal, RefusalReason, Remedy};
 use crate::guard::Guard;
 use crate::timer::Timer;
 
@@ -39,16 +37,11 @@ impl Reports {
         &mut self,
         link: LinkId,
         refusal: Refusal,
-        escalation: Option<Escalation>,
+        hints: Hints,
         guard: &Guard,
         recorder: &mut Recorder<'_>,
     ) {
         self.finish(link, Precision::LowerBound, guard, recorder);
-        let hints = Hints {
-            // In another mode, the operator has chosen the measure.
-            escalation: escalation.filter(|_| guard.on_oversize() == OnOversize::Reject),
-            ..Hints::default()
-        };
         self.waiting.insert(link, (refusal, hints));
     }
 

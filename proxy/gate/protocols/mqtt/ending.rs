@@ -81,12 +81,8 @@ impl EndHandler for Connection {
 impl Connection {
     /// Ends the connection because a side's message is too large.
     pub(super) fn too_large(&mut self, from: Side, text: String) -> Halt {
-        self.end_for_refusal(from, PACKET_TOO_LARGE, text)
-    }
-
-    /// Ends the connection because a side's message is refused, with this reason code.
-    pub(super) fn end_for_refusal(&mut self, from: Side, code: u8, text: String) -> Halt {
-        self.end(Ending::by(from, Reason::Oversize), Some((code, text)));
+        let ending = Ending::by(from, Reason::Oversize);
+        self.end(ending, Some((PACKET_TOO_LARGE, text)));
         Halt::Over
     }
 

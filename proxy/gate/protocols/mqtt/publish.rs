@@ -11,7 +11,6 @@ use std::num::NonZeroU16;
 use parsers::mqtt::{Publish, QoS, publish_head};
 use policy::{Action, OnOversize, Verdict};
 
-use super::codes::{PACKET_TOO_LARGE, QUOTA_EXCEEDED};
 use super::connection::Connection;
 use super::measure::{AliasUse, Measured, PublishHead, counts_topics};
 use super::peer::{Fate, LongProperties, PacketRest};
@@ -97,7 +96,11 @@ impl Connection {
             let judged = self
                 .guard
                 .judge_by_rate(by_size, measured.size, len, recorder);
-            excess = judged.zip(Some(self.guard.on_oversize()));
+            excess = judged.map(|excess| match excess.is_by_rate() {
+                // A close would cost the messages in flight, and paho would resend the same batch without end.
+                true => (excess, OnOversize::Reject),
+                false => (excess, self.guard.on_oversize()),
+            });
         }
 
         // A refused packet never reaches the broker, so it need not wait for the broker to accept the client.
@@ -125,11 +128,7 @@ impl Connection {
             Some((excess, OnOversize::Detach | OnOversize::Close)) => {
                 // This packet is logged as refused, so its rest is no loss.
                 self.sides.of_mut(head.from).ends_with_refusal = true;
-                let code = match excess.is_by_rate() {
-                    true => QUOTA_EXCEEDED,
-                    false => PACKET_TOO_LARGE,
-                };
-                return Err(self.end_for_refusal(head.from, code, excess.text()));
+                return Err(self.too_large(head.from, excess.text()));
             }
         };
 

@@ -53,3 +53,15 @@ async fn a_refused_flooder_takes_no_credit_for_which_a_neighbour_waits() {
         start.elapsed()
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_delayed_neighbour_costs_a_refusing_client_no_message() {
+    let shared = with_rules("--rate 20msg/s\n--on-excess client:sensor=refuse");
+    let mut backup = Script::Mqtt.log_in(&shared, "backup").await;
+    let mut sensor = Script::Mqtt.log_in(&shared, "sensor").await;
+    backup.send(200).await;
+    for _ in 0..8 {
+        sleep(SECOND).await;
+        sensor.publish().await;
+    }
+}

@@ -7,7 +7,7 @@ use policy::OnOversize;
 
 use super::super::answer::RefusalOutcome;
 use super::super::connection::Context;
-use super::super::delivery::Delivery;
+use super::super::delivery::{Delivery, HeldJobs};
 use super::super::incoming::IncomingTransfer;
 use super::super::presettled::{How, change};
 use super::super::rewrite::{Wanted, front};
@@ -17,7 +17,7 @@ use super::super::translate::Translator;
 use super::super::{FollowUp, Halt, unexpected};
 use super::Session;
 use super::unfinished::IdOrder;
-use crate::contract::{Meter, Recorder, RefusedIds, Side};
+use crate::contract::{Hints, Meter, Recorder, RefusedIds, Side};
 use crate::guard::observe_control;
 
 impl Session {
@@ -163,13 +163,20 @@ impl Session {
         let (delivery, ids) = self.receive(key, incoming, cx, recorder)?;
         if let Some((excess, action)) = delivery.judge(cx.guard, incoming.from, jobs) {
             let escalation = delivery.escalation(cx.guard, incoming.from, jobs);
+            let is_part_of_work = delivery.txn_id().is_some() || jobs == HeldJobs::Some;
+            let hints = Hints {
+                // In another mode, the operator has chosen the measure.
+                escalation: escalation.filter(|_| cx.guard.on_oversize() == OnOversize::Reject),
+                is_part_of_work: is_part_of_work && excess.is_by_rate(),
+                ..Hints::default()
+            };
             let address = self.links[key].address().map(str::as_bytes);
             let mut report = excess.to_refusal(incoming.from, action, address);
             report.ids = ids.unwrap_or_default();
             let link = cx.link_id(key);
             cx.shared
                 .reports
-                .begin(link, report, escalation, cx.guard, recorder);
+                .begin(link, report, hints, cx.guard, recorder);
         } else if delivery.action().is_none() {
             return Ok(None);
         }
