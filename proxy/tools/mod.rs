@@ -5,6 +5,7 @@
 //! | --- | --- |
 //! | `top` | `sizegate top` and the live page, which show who sends what |
 //! | `refusals` | `sizegate refusals`, which lists the records of refused messages |
+//! | `team` | the page for one team, with its records and its limits |
 //! | `snapshot` | stores the observations, and unites those of several nodes |
 //! | `state` | keeps a snapshot and the records in `--state-dir`, from one start to the next |
 //! | `plan` | `sizegate plan`, which tries a limits file on them |
@@ -26,6 +27,7 @@ mod shared;
 mod snapshot;
 mod state;
 mod suggest;
+mod team;
 #[cfg(test)]
 pub(crate) mod tests;
 pub(crate) mod top;

@@ -22,7 +22,7 @@ pub(crate) struct Record {
 }
 
 /// The fields that most records share with the one before them.
-#[derive(Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct RecordContext {
     pub(crate) connection: u64,
     pub(crate) peer: SocketAddr,
@@ -95,7 +95,7 @@ pub(crate) enum Account {
 }
 
 impl RecordContext {
-    pub(super) fn account(&self) -> Account {
+    pub(crate) fn account(&self) -> Account {
         match self.user.clone().filter(|name| !name.is_empty()) {
             Some(name) => Account::User {
                 name,

@@ -22,6 +22,7 @@ use tokio::net::TcpListener;
 use crate::sockets::admin::http::{self, found, method_not_allowed, text};
 use crate::tools::live::facts::{Facts, LiveQuestion};
 use crate::tools::report::collect::Suggestion;
+use crate::tools::team;
 
 /// Serves the page until the task ends.
 pub(crate) async fn serve_facts(listener: TcpListener, facts: Facts) {
@@ -31,7 +32,7 @@ pub(crate) async fn serve_facts(listener: TcpListener, facts: Facts) {
         async move {
             let mut response = respond(&request, facts).await;
             let headers = response.headers_mut();
-            headers.insert(CONTENT_SECURITY_POLICY, policy);
+            headers.entry(CONTENT_SECURITY_POLICY).or_insert(policy);
             for (name, value) in HEADERS {
                 headers.insert(name, HeaderValue::from_static(value));
             }
@@ -73,6 +74,7 @@ async fn respond<B>(request: &Request<B>, facts: Facts) -> Response<Full<Bytes>>
                 Err(_) => text(StatusCode::SERVICE_UNAVAILABLE, "cannot search the records"),
             }
         }
+        path if path.starts_with(team::PREFIX) => team::respond(request.uri().clone(), facts).await,
         _ => text(StatusCode::NOT_FOUND, "not found"),
     }
 }
