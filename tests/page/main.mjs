@@ -9,3 +9,4 @@ import "./refresh.mjs";
 import "./accessibility.mjs";
 import "./real.mjs";
 import "./incidents.mjs";
+import "./teams.mjs";
