@@ -20,6 +20,7 @@ use crate::provider::{provider, versions};
 use crate::purpose::Purpose;
 use crate::reload::{ConfigSource, LastChange, Reload, ReloadableConfig};
 use crate::revocation::RevocationLists;
+use crate::skipped::SkippedSection;
 use crate::trust::{CaCertificates, TrustedCas};
 use crate::verifier::BrokerVerifier;
 
@@ -55,6 +56,7 @@ struct LoadedBroker {
     tls: Arc<ClientConfig>,
     issuer: Option<Issuer>,
     caveat: Option<Caveat>,
+    skipped: Vec<SkippedSection>,
     presents_version_1: bool,
     cas: Arc<CaFile>,
     /// When the CA file last changed.
@@ -96,6 +98,11 @@ impl BrokerTls {
     /// The reason for a warning about the files in use.
     pub fn caveat(&self) -> Option<Caveat> {
         self.0.current_config().caveat
+    }
+
+    /// The first skipped section of each file in use.
+    pub fn skipped(&self) -> Vec<SkippedSection> {
+        self.0.current_config().skipped.clone()
     }
 
     /// The configuration for a new connection.
@@ -184,6 +191,9 @@ impl ConfigSource for BrokerSource {
         };
 
         let chains = identity.iter().chain(issuer);
+        let mut skipped = Vec::from_iter(anchors.skipped());
+        skipped.extend(chains.clone().filter_map(IdentityFiles::skipped));
+
         let issuer_lifetimes = Vec::from_iter(
             chains.filter_map(|it| it.issuer_lifetime(CertificateRole::UpstreamClient)),
         );
@@ -194,6 +204,7 @@ impl ConfigSource for BrokerSource {
             tls: Arc::new(config),
             issuer,
             caveat: is_old.then_some(Caveat::OldBrokerCa),
+            skipped,
             presents_version_1: identity.as_ref().is_some_and(IdentityFiles::has_version_1),
             cas,
             cas_loaded: self.ca_change.of(anchors.state()),

@@ -11,6 +11,7 @@ use crate::error::TlsFileError;
 use crate::lifetime::{CertificateRole, Lifetime};
 use crate::pem_file::{FileState, PemFile};
 use crate::provider::provider;
+use crate::skipped::SkippedSection;
 use crate::version_1::Version1;
 use crate::x509::ParsedCertificate;
 
@@ -60,6 +61,10 @@ pub(crate) struct IdentityFiles {
 impl IdentityFiles {
     pub(crate) fn states(&self) -> [FileState; 2] {
         [self.cert.state(), self.key.state()]
+    }
+
+    pub(crate) fn skipped(&self) -> Option<SkippedSection> {
+        self.cert.skipped()
     }
 
     pub(crate) fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, TlsFileError> {

@@ -10,6 +10,7 @@ use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKey
 use crate::error::TlsFileError;
 use crate::provider::Fingerprint;
 use crate::sections::{SectionFault, UnexpectedContents, has_encrypted_key};
+use crate::skipped::SkippedSection;
 use crate::text::plain_pem;
 
 /// A file and its contents, or the error from reading it.
@@ -47,10 +48,12 @@ impl PemFile {
             .collect::<Result<Vec<_>, _>>()
             .map_err(|error| self.damaged(&error))?;
         if certificates.is_empty() {
-            return Err(TlsFileError::NoCertificate {
-                file: self.path.clone(),
-                found: UnexpectedContents::among(bytes),
-            });
+            return Err(self
+                .miscopied()
+                .unwrap_or_else(|| TlsFileError::NoCertificate {
+                    file: self.path.clone(),
+                    found: UnexpectedContents::among(bytes),
+                }));
         }
         Ok(certificates)
     }
@@ -71,7 +74,8 @@ impl PemFile {
                 "no revocation list found{}",
                 UnexpectedContents::among(bytes)
             );
-            return Err(TlsFileError::unsuitable(&self.path, &why));
+            let error = TlsFileError::unsuitable(&self.path, &why);
+            return Err(self.miscopied().unwrap_or(error));
         }
         Ok(lists)
     }
@@ -85,11 +89,24 @@ impl PemFile {
             None if has_encrypted_key(bytes) => Err(TlsFileError::EncryptedKey {
                 file: self.path.clone(),
             }),
-            None => Err(TlsFileError::NoKey {
+            None => Err(self.miscopied().unwrap_or_else(|| TlsFileError::NoKey {
                 file: self.path.clone(),
                 found: UnexpectedContents::among(bytes),
-            }),
+            })),
         }
+    }
+
+    /// The first part that looks like a section, but is not read.
+    pub(crate) fn skipped(&self) -> Option<SkippedSection> {
+        SkippedSection::find(&self.path, self.bytes.as_deref().ok()?)
+    }
+
+    /// The error for an unusable file, if it was copied in a wrong form.
+    fn miscopied(&self) -> Option<TlsFileError> {
+        Some(TlsFileError::Damaged {
+            file: self.path.clone(),
+            fault: SectionFault::of_copying(self.bytes.as_deref().ok()?)?,
+        })
     }
 
     fn bytes(&self) -> Result<&[u8], TlsFileError> {
@@ -114,10 +131,10 @@ impl PemFile {
         if self.bytes.as_deref().is_ok_and(has_encrypted_key) {
             return TlsFileError::EncryptedKey { file };
         }
-        TlsFileError::Damaged {
+        self.miscopied().unwrap_or(TlsFileError::Damaged {
             file,
             fault: SectionFault::from(error),
-        }
+        })
     }
 }
 

@@ -73,6 +73,32 @@ pub enum SectionFault {
     Begin,
     /// The contents are not base64.
     Base64,
+    /// The line ends are written as `\n`, as in JSON.
+    EscapedLineEnds,
+    /// A whole section is on one line.
+    OneLine,
+    /// The PEM itself is encoded in Base64.
+    Encoded,
+}
+
+impl SectionFault {
+    /// What has happened to an unusable file on its way, if a line shows that.
+    pub(crate) fn of_copying(bytes: &[u8]) -> Option<Self> {
+        String::from_utf8_lossy(bytes).lines().find_map(|line| {
+            let has_section = line.contains("-BEGIN ") && line.contains("-END ");
+            let has_wrong_dashes = line.trim_start_matches('-').starts_with("BEGIN ")
+                && !line.as_bytes().starts_with(BEGIN);
+            if has_section && line.contains("\\n") {
+                Some(Self::EscapedLineEnds)
+            } else if has_section {
+                Some(Self::OneLine)
+            } else if line.contains(ENCODED_BEGIN) {
+                Some(Self::Encoded)
+            } else {
+                has_wrong_dashes.then_some(Self::Begin)
+            }
+        })
+    }
 }
 
 impl fmt::Display for SectionFault {
@@ -81,6 +107,15 @@ impl fmt::Display for SectionFault {
             Self::NoEnd => "a section has no END line",
             Self::Begin => "a BEGIN line is incomplete",
             Self::Base64 => "a section is not base64",
+            Self::EscapedLineEnds => {
+                "its line ends are written as \\n; replace each with a real one"
+            }
+            Self::OneLine => {
+                "a section is on one line; restore its line ends, and in YAML write | before it"
+            }
+            Self::Encoded => {
+                "the PEM is encoded in Base64, as in a Secret; decode it with base64 -d"
+            }
         })
     }
 }
@@ -102,27 +137,26 @@ pub(crate) fn has_encrypted_key(bytes: &[u8]) -> bool {
         || labels_of(bytes).any(|label| label == "ENCRYPTED PRIVATE KEY")
 }
 
-/// The labels of all sections. Labels consist of capital letters, digits and spaces.
+/// The labels of all sections.
 fn labels_of(bytes: &[u8]) -> impl Iterator<Item = &str> {
-    lines_of(bytes)
-        .filter_map(|line| line.strip_prefix(BEGIN))
-        .filter_map(|rest| {
-            std::str::from_utf8(rest)
-                .ok()?
-                .trim_end()
-                .strip_suffix("-----")
-        })
-        .filter(|label| {
-            let known = |byte: u8| byte.is_ascii_uppercase() || byte.is_ascii_digit();
-            label.len() <= LONGEST_LABEL && label.bytes().all(|byte| byte == b' ' || known(byte))
-        })
+    lines_of(bytes).filter_map(label_of)
+}
+
+/// The label in a BEGIN line. Labels consist of capital letters, digits and spaces.
+pub(crate) fn label_of(line: &[u8]) -> Option<&str> {
+    let rest = str::from_utf8(line.strip_prefix(BEGIN)?).ok()?;
+    let label = rest.trim_end().strip_suffix("-----")?;
+    let is_known = |byte: u8| byte == b' ' || byte.is_ascii_uppercase() || byte.is_ascii_digit();
+    (label.len() <= LONGEST_LABEL && label.bytes().all(is_known)).then_some(label)
 }
 
 fn lines_of(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
     bytes.split(|&byte| byte == b'\n' || byte == b'\r')
 }
 
-const BEGIN: &[u8] = b"-----BEGIN ";
+pub(crate) const BEGIN: &[u8] = b"-----BEGIN ";
+/// The start of [`BEGIN`] in Base64.
+const ENCODED_BEGIN: &str = "LS0tLS1CRUdJ";
 /// The maximum number of labels in a message.
 const MOST_LABELS: usize = 4;
 /// The maximum length of a label in a message. No common label is as long.

@@ -21,6 +21,7 @@ use crate::provider::{provider, provider_with, ticketer, versions};
 use crate::purpose::Purpose;
 use crate::reload::{ConfigSource, LastChange, Reload, ReloadableConfig};
 use crate::revocation::RevocationLists;
+use crate::skipped::SkippedSection;
 use crate::verifier::{ClientAuth, ClientVerifier};
 use crate::x509::{ALTERNATIVE_NAMES, ParsedCertificate};
 use crate::{MinVersion, trust};
@@ -90,6 +91,7 @@ struct LoadedListener {
     tls: Arc<ServerConfig>,
     certificate: CertificateDer<'static>,
     caveats: Vec<Caveat>,
+    skipped: Vec<SkippedSection>,
     cas: Option<Arc<CaFile>>,
     /// When the CA file last changed.
     cas_loaded: Option<SystemTime>,
@@ -114,6 +116,11 @@ impl ListenerTls {
     /// The reasons for warnings about the files in use.
     pub fn caveats(&self) -> Vec<Caveat> {
         self.0.current_config().caveats.clone()
+    }
+
+    /// The first skipped section of each file in use.
+    pub fn skipped(&self) -> Vec<SkippedSection> {
+        self.0.current_config().skipped.clone()
     }
 
     /// The configuration for a new connection.
@@ -247,10 +254,15 @@ impl ConfigSource for ListenerSource {
             None => config.send_tls13_tickets = 0,
         }
 
+        let others = client_ca.iter().chain(client_crl);
+        let mut skipped = Vec::from_iter(identity.skipped());
+        skipped.extend(others.filter_map(PemFile::skipped));
+
         Ok(LoadedListener {
             tls: Arc::new(config),
             certificate,
             caveats,
+            skipped,
             cas,
             cas_loaded: client_ca
                 .as_ref()

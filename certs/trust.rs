@@ -10,6 +10,7 @@ use crate::error::TlsFileError;
 use crate::lifetime::{CertificateRole, Lifetime};
 use crate::pem_file::{FileState, PemFile};
 use crate::provider::Fingerprint;
+use crate::skipped::SkippedSection;
 
 /// The CAs that may issue a peer's certificate.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -46,6 +47,13 @@ impl CaCertificates {
                 FileState::Read(Fingerprint::of(certificates.iter().map(|der| &der[..])))
             }
             Self::File(file) => file.state(),
+        }
+    }
+
+    pub(crate) fn skipped(&self) -> Option<SkippedSection> {
+        match self {
+            Self::System(_) => None,
+            Self::File(file) => file.skipped(),
         }
     }
 

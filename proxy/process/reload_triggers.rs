@@ -92,6 +92,7 @@ impl Reloader {
             }
             if reloads.contains(&Reload::Reloaded) {
                 expiries = Expiries::report(&self.tls, &services);
+                Warning::log(&Warning::of_skipped_sections(&self.tls));
             }
 
             if let (Some(limits), Some(reload)) = (&limits, reload) {

@@ -190,3 +190,65 @@ fn a_missing_file_is_distinguished_from_an_unreadable_one() {
         assert_eq!(error(), format!("{}: is a directory", file.display()));
     }
 }
+
+#[test]
+fn a_file_that_was_copied_in_a_wrong_form_is_reported_with_that_form() {
+    let files = Files::new();
+    for name in ["server.crt", "server.key", "ca.crt"] {
+        let text = files.read(name);
+        let encoded = pem("X", text.as_bytes());
+        let encoded = String::from_iter(encoded.lines().filter(|line| !line.starts_with('-')));
+        for (contents, cause) in [
+            (text.replace('\n', " "), "on one line"),
+            (text.replace('\n', ""), "on one line"),
+            (text.replace('\n', "\\n"), "written as \\n"),
+            (format!("{text:?}"), "written as \\n"),
+            (encoded, "base64 -d"),
+            (text[1..].to_owned(), "a BEGIN line is incomplete"),
+        ] {
+            let error = files.error(name, contents);
+            assert!(error.contains(cause), "{name}: {error}");
+        }
+    }
+}
+
+#[test]
+fn a_skipped_section_beside_an_intact_one_is_reported_but_other_text_is_not() {
+    let files = Files::new();
+    let (ca, key) = (files.read("ca.crt"), files.read("server.key"));
+    let labelled = |label| ca.replace("CERTIFICATE", label);
+    let commented = String::from_iter(ca.lines().map(|line| format!("# {line}\n")));
+    let remarks = format!("Our CA\n======\nSHA256 {}\n", "0aF9".repeat(16));
+    let second = ca.lines().count() + 2;
+
+    for (further, cause) in [
+        (ca[1..].to_owned(), Some(&*format!("line {second} is"))),
+        (format!("CA:{ca}"), Some("BEGIN line is damaged")),
+        (ca.replacen("BEGIN", "BEGN", 1), Some("BEGIN line")),
+        (format!("{ca:?}"), Some("BEGIN line")),
+        (ca.trim_end().to_owned() + &ca, Some("BEGIN line")),
+        (labelled("TRUSTED CERTIFICATE"), Some("openssl x509")),
+        (labelled("PKCS7"), Some("openssl pkcs7")),
+        (labelled("certificate"), Some("label is unknown")),
+        (commented, None),
+        (remarks + &ca, None),
+        (key + &pem("DH PARAMETERS", &[7; 99]), None),
+    ] {
+        files.0.write("ca.crt", ca.clone() + &further);
+        let listener = ListenerTls::load(files.0.mutual_files()).unwrap();
+        let broker = BrokerTls::load(files.0.client_files()).unwrap();
+        for skipped in [listener.skipped(), broker.skipped()] {
+            match (cause, &skipped[..]) {
+                (None, []) => {}
+                (Some(cause), [found]) if found.hint.contains(cause) => {}
+                _ => panic!("{further}: {skipped:?}"),
+            }
+        }
+    }
+
+    files
+        .0
+        .write("server.crt", files.read("server.crt") + &ca[1..]);
+    let skipped = ListenerTls::load(files.0.server_files()).unwrap().skipped();
+    assert_eq!(skipped[0].file, files.0.file("server.crt"));
+}

@@ -346,7 +346,7 @@ declare_flags! {
     #[argh(switch)]
     check: bool,
 
-    /// let --check also fail at each warning about a rule
+    /// let --check also fail at each warning about a rule or a skipped PEM section
     #[argh(switch)]
     strict: bool,
 

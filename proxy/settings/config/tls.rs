@@ -13,7 +13,7 @@ use certs::{
 };
 use tokio_rustls::rustls::pki_types::ServerName;
 
-use super::{ListenerConfig, Problem, Warning};
+use super::{ListenerConfig, Problem, TlsFiles, Warning};
 use crate::settings::cli::{
     CommandLine, Flags, ForListener, ListenerTlsFlags, TLS_CLIENT_AUTH, TLS_CURVES,
 };
@@ -101,6 +101,10 @@ pub(super) fn warnings(
 
     warnings.extend(line.curve_lists().filter_map(misleading_order));
     warnings.extend(distrusted(flags, listeners, upstream));
+    warnings.extend(Warning::of_skipped_sections(&TlsFiles {
+        clients: Vec::from_iter(listeners.iter().filter_map(|it| it.tls.clone())),
+        upstream: upstream.map(|it| Arc::clone(&it.certificates)),
+    }));
     warnings
 }
 

@@ -1,9 +1,10 @@
 //! The TLS files in use, and how close each is to its expiry. A reload replaces their contents in place.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use certs::{BrokerTls, CertificateValidity, Lifetime, ListenerTls};
+use certs::{BrokerTls, CertificateValidity, Lifetime, ListenerTls, SkippedSection};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TlsFiles {
@@ -24,6 +25,13 @@ impl TlsFiles {
             }
         }
         all
+    }
+
+    /// The first skipped section of each file, each once.
+    pub(crate) fn skipped(&self) -> BTreeSet<SkippedSection> {
+        let clients = self.clients.iter().map(|tls| tls.skipped());
+        let upstream = self.upstream.iter().map(|tls| tls.skipped());
+        clients.chain(upstream).flatten().collect()
     }
 
     pub(crate) fn revocation_lists(&self) -> impl Iterator<Item = Lifetime> {

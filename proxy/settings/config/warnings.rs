@@ -19,7 +19,7 @@ use tracing::warn;
 
 use super::limits::Rules;
 use super::listener::listeners;
-use super::{Destination, Problem, Problems};
+use super::{Destination, Problem, Problems, TlsFiles};
 use crate::settings::cli::{
     self, CommandLine, Flags, MAX_FAULTS, ON_BROKER_DOWN, OnBrokerDown, TypedFlag, counted,
 };
@@ -41,7 +41,7 @@ pub(crate) struct Warning {
 enum Gravity {
     /// The setting does what it says, and more.
     Effect,
-    /// A rule may be wrong, so `--strict` fails.
+    /// A rule or a TLS file may be wrong, so `--strict` fails.
     Doubt,
     /// The flag is wrong, perhaps only together with this other one. That is an error, except at a start with one of
     /// them in the limits file, because a stored file must still start.
@@ -65,6 +65,16 @@ impl Warning {
             message: NO_EFFECT,
             gravity: Gravity::Doubt,
         }
+    }
+
+    /// The warnings about the TLS files that are read only in part. Each names its file instead of a flag.
+    pub(crate) fn of_skipped_sections(files: &TlsFiles) -> Vec<Self> {
+        Vec::from_iter(files.skipped().into_iter().map(|skipped| Self {
+            flag: skipped.file.display().to_string(),
+            hint: skipped.hint,
+            message: "PEM section skipped",
+            gravity: Gravity::Doubt,
+        }))
     }
 
     /// Makes it an error wherever that is possible.
@@ -146,7 +156,7 @@ pub(super) enum Strictness {
     /// The mistakes on the command line.
     Start,
     Mistakes,
-    /// All about a rule (`--strict`).
+    /// All about a rule or a skipped section (`--strict`).
     Doubts,
 }
 

@@ -43,6 +43,11 @@ pub(super) fn check_tls(files: &TlsFiles, now: SystemTime) -> Vec<Check> {
         checks.push(CheckTopic::Tls.fail(fault, CORRECT));
     }
 
+    for skipped in files.skipped() {
+        let text = format!("in {}, {}", skipped.file.display(), skipped.hint);
+        checks.push(CheckTopic::Tls.unknown(text));
+    }
+
     let lifetimes = files.lifetimes(now);
     for own in &lifetimes {
         let mut of_file = lifetimes

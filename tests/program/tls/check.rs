@@ -225,3 +225,32 @@ fn required_certificates_need_a_ca() {
         );
     }
 }
+
+#[test]
+fn a_ca_without_its_first_dash_is_a_warning_that_fails_a_strict_check() {
+    let certificates = Certificates::new();
+    let flags = [&super::SERVER[..], &["--tls-client-ca", "@ca.crt"]].concat();
+    let strict = [&flags[..], &["--strict"]].concat();
+    assert_eq!(check(&certificates, &strict).0, Some(0));
+    let running = super::start(
+        &certificates,
+        &[&flags[..], &["--reload-interval=0s"]].concat(),
+    );
+
+    let ca = std::fs::read_to_string(certificates.file("ca.crt")).unwrap();
+    std::fs::write(certificates.file("ca.crt"), ca[1..].to_owned() + &ca).unwrap();
+    for (flags, expected) in [(&flags, 0), (&strict, 78)] {
+        let (code, lines) = check(&certificates, flags);
+        let is_named = |line: &String| line.contains("@ca.crt: the section at line 2 is skipped");
+        assert!(
+            code == Some(expected) && lines.iter().any(is_named),
+            "{lines:?}"
+        );
+    }
+
+    running.sidecar.signal("HUP");
+    running.sidecar.nth_line("PEM section skipped", 1);
+    crate::verify::expect(&running.sidecar, "tls", "unknown in ");
+    let restarted = super::start(&certificates, &flags);
+    restarted.sidecar.nth_line("PEM section skipped", 1);
+}
