@@ -117,7 +117,7 @@ declare_flags! {
     on_excess: Vec<String>,
 
     /// the most connections: a default for each IP address, such as 10, or a rule for certain clients, such as
-    /// user:*=100; 0 is no limit. Repeatable
+    /// user:*=100; none is no limit. Repeatable
     #[argh(option, arg_name = "RULE")]
     connections: Vec<String>,
 
@@ -130,8 +130,8 @@ declare_flags! {
     #[argh(option, arg_name = "GROUP")]
     group: Vec<String>,
 
-    /// where to find the vhost of an MQTT client: in the server name of TLS, before the colon of the user name,
-    /// or nowhere [default: sni]
+    /// where to find the vhost of an MQTT client. sni takes a vhost that a rule names from the server name of TLS, or
+    /// else from a user name such as shop:alice; username always splits the user name [default: sni]
     #[argh(option, arg_name = "sni|username|none", default = "VhostSource::ServerName",
            from_str_fn(values::mqtt_vhost))]
     mqtt_vhost: VhostSource,
@@ -169,7 +169,7 @@ declare_flags! {
     #[argh(option, arg_name = "forward|unsettled", default = "Presettled::Forward", from_str_fn(values::presettled))]
     presettled: Presettled,
 
-    /// forward everything, and only count and log what would have been refused
+    /// forward every message, and only count and log what would have been refused. --deny still applies
     #[argh(switch)]
     dry_run: bool,
 
@@ -246,7 +246,7 @@ declare_flags! {
            from_str_fn(values::tls_client_auth))]
     tls_client_auth: ClientAuth,
 
-    /// the revocation lists for client certificates, one for each CA that issues them (PEM)
+    /// the revocation lists for client certificates, one for each CA that issues them (PEM, or one list in DER)
     #[argh(option, arg_name = "FILE", from_str_fn(values::file))]
     tls_client_crl: Option<PathBuf>,
 

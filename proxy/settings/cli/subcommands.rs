@@ -103,7 +103,7 @@ pub(crate) struct SnapshotArgs {
     error_code(1, "No sizegate answers, or it has seen no message."),
     error_code(
         2,
-        "The file would refuse a message that passes today, or fails --strict."
+        "The file would refuse a message or deny a client that passes today, or plan cannot tell. Or the file is empty, removes the default limit, or fails --strict."
     ),
     error_code(78, "The file or a snapshot is faulty.")
 )]

@@ -136,3 +136,24 @@ fn a_rule_that_would_fail_too_is_not_advised() {
         assert!(text.contains(typed) && text.contains(fault), "{text}");
     }
 }
+
+#[test]
+fn the_help_names_the_exceptions_that_the_program_makes() {
+    for (line, text) in [
+        ("--help", "user:*=100; none is no limit"),
+        ("--help", "would have been refused. --deny still applies"),
+        ("--help", "of TLS, or else from a user name"),
+        ("--help", "(PEM, or one list in DER)"),
+        (
+            "plan --help",
+            "deny a client that passes today, or plan cannot tell",
+        ),
+        ("plan --help", "is empty, removes the default limit"),
+    ] {
+        let help = Vec::from_iter(output(line).1.split_whitespace()).join(" ");
+        assert!(help.contains(text), "{text}: {help}");
+    }
+    for value in ["none", "user:*=none"] {
+        assert_eq!(output(&format!("--check --connections {value}")).0, 0);
+    }
+}
