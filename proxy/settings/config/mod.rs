@@ -9,6 +9,7 @@ pub(crate) mod limits;
 pub(crate) mod limits_file;
 mod limits_reload;
 mod listener;
+pub(crate) mod lookalikes;
 mod optional_certificates;
 mod problem;
 mod quotas;

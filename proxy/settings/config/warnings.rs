@@ -8,7 +8,6 @@ use std::fmt;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use certs::text::{clean, is_dash};
 use gate::protocols::amqp10::Presettled;
 use gate::protocols::{ProtocolChoice, syntaxes_of};
 use policy::{
@@ -19,6 +18,7 @@ use tracing::warn;
 
 use super::limits::Rules;
 use super::listener::listeners;
+use super::lookalikes::{missing_unit, odd_character, slash_before_vhost};
 use super::{Destination, Problem, Problems, TlsFiles};
 use crate::settings::cli::{
     self, CommandLine, Flags, MAX_FAULTS, ON_BROKER_DOWN, OnBrokerDown, TypedFlag, counted,
@@ -75,6 +75,22 @@ impl Warning {
             message: "PEM section skipped",
             gravity: Gravity::Doubt,
         }))
+    }
+
+    /// A rule that is probably wrong, but that `suggest` may write too. So it does not fail `--strict`.
+    pub(super) fn unusual_rule(flag: &str, hint: String) -> Self {
+        Self {
+            gravity: Gravity::Effect,
+            ..Self::rule(flag, hint)
+        }
+    }
+
+    /// A value that probably has another effect than the intended one.
+    pub(super) fn doubtful_value(flag: &str, hint: &str) -> Self {
+        Self {
+            gravity: Gravity::Doubt,
+            ..Self::effect(flag, hint)
+        }
     }
 
     /// Makes it an error wherever that is possible.
@@ -173,6 +189,8 @@ pub(super) fn find(line: &CommandLine, rules: &Rules, policy: &Policy) -> Vec<Wa
     let review = Review { flags, limits };
 
     let mut warnings = Vec::from_iter(line.typed.iter().filter_map(ambiguous));
+    warnings.extend(line.typed.iter().filter_map(missing_unit));
+    warnings.extend(line.typed.iter().filter_map(slash_before_vhost));
     warnings.extend(rules.ambiguous.iter().cloned());
     warnings.extend(review.open_page());
     warnings.extend(review.short_connect_timeout());
@@ -292,12 +310,8 @@ fn ambiguous(typed: &TypedFlag) -> Option<Warning> {
 /// A name that a client can have, but that was more likely copied from a document or from the wrong field of the log.
 fn mistyped(selector: &Selector) -> Option<String> {
     let text = selector.to_string();
-    let plain = clean(&text).replace(is_dash, "-").replace('\u{A0}', " ");
-    if let Some(odd) = text.chars().find(|&c| !plain.contains(c)) {
-        let code = u32::from(odd);
-        return Some(format!(
-            "the name has a typographic hyphen or another special character (U+{code:04X}); write {plain}"
-        ));
+    if let Some(hint) = odd_character(&text) {
+        return Some(hint);
     }
 
     let name = text
@@ -377,10 +391,7 @@ impl Review<'_> {
         let lifting =
             rules.filter(move |it| it.limit().size.0 == 0 && it.selectors().iter().all(is_any));
         let hint = "lifts the limit for nearly all clients, because 0 means no limit; name the clients, or write a size";
-        lifting.map(move |rule| Warning {
-            gravity: Gravity::Doubt,
-            ..Warning::effect(rule.text(), hint)
-        })
+        lifting.map(move |rule| Warning::doubtful_value(rule.text(), hint))
     }
 
     /// The live page has no login.

@@ -15,6 +15,7 @@ use super::snapshot::{NodeLimits, Snapshots};
 use crate::services::names::without_signatures;
 use crate::settings::cli::subcommands::{RUNNING, wanted_address};
 use crate::settings::cli::{self, EarlyExit, Flag, counted, is_keyword};
+use crate::settings::config::lookalikes::odd_character;
 use crate::settings::config::report::LIMITS;
 use crate::settings::config::selectors::corrected;
 use crate::settings::config::{Config, limits_file};
@@ -175,6 +176,17 @@ impl MessageNames {
         self.0.get(&kind).map(String::as_str)
     }
 
+    /// The names that may look like those in a rule without being equal to them.
+    fn warnings(&self) -> impl Iterator<Item = String> {
+        self.0.iter().filter_map(|(kind, name)| {
+            let selector = format!("{kind}:{name}");
+            Some(format!(
+                "warning: {selector}: {}",
+                odd_character(&selector)?
+            ))
+        })
+    }
+
     fn identity(&self) -> Identity<'_> {
         Identity {
             peer: self.name(SelectorKind::Peer).and_then(|it| it.parse().ok()),
@@ -259,6 +271,7 @@ impl Config {
         if spec.mode == Mode::DryRun {
             paragraphs.push("--dry-run: larger messages are logged and forwarded".to_owned());
         }
+        paragraphs.extend(message.warnings());
         paragraphs.extend(self.first_warnings(&paragraphs.join("\n")));
         paragraphs.join("\n\n")
     }

@@ -12,6 +12,9 @@ impl Rule {
 
 /// A likely mistake in the selectors of any kind of rule, and what to write instead.
 pub fn mistake(selectors: &[Selector], syntaxes: &[AddressSyntax]) -> Option<String> {
+    if let Some(repeated) = selectors.iter().find_map(|it| repeated_kind(it, selectors)) {
+        return Some(repeated);
+    }
     selectors.iter().find_map(|selector| match selector {
         Selector::Address(it) => in_any(it.text()).or_else(|| in_address(it, syntaxes)),
         Selector::Client(it) | Selector::User(it) => in_name(it.text()),
@@ -47,12 +50,25 @@ fn names_clients(kind: SelectorKind) -> bool {
     ![SelectorKind::Address, SelectorKind::Vhost].contains(&kind)
 }
 
+/// The kinds of the further selectors that a name seems to hold, as in `cam&address:a`.
+fn hidden_kinds(text: &str) -> impl Iterator<Item = SelectorKind> {
+    let later_words = text.split([' ', ';', '&', '+', '|']).skip(1);
+    later_words.filter_map(|word| word.split_once(':')?.0.parse().ok())
+}
+
+/// The mistake in `client:a;client:b`. A comma would not mend it, because a rule has each kind only once.
+fn repeated_kind(selector: &Selector, rule: &[Selector]) -> Option<String> {
+    let text = selector.to_string();
+    let (_, name) = text.split_once(':')?;
+    let mut kinds = Vec::from_iter(rule.iter().map(Selector::kind).chain(hidden_kinds(name)));
+    kinds.sort_unstable();
+    let has_twins = kinds.array_windows().any(|[one, next]| one == next);
+    (has_twins && kinds.len() > rule.len())
+        .then(|| format!("`{name}` is read as one name; write a rule for each name"))
+}
+
 fn in_any(text: &str) -> Option<String> {
-    let mut later_words = text.split([' ', ';']).skip(1);
-    let has_selector = later_words.any(|word| {
-        word.split_once(':')
-            .is_some_and(|(kind, _)| Selector::KINDS.contains(&kind))
-    });
+    let has_selector = hidden_kinds(text).next().is_some();
 
     Some(if text.starts_with(QUOTES) && text.ends_with(QUOTES) {
         format!(

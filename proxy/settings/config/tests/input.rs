@@ -187,3 +187,11 @@ fn a_file_takes_effect_only_after_it_has_stopped_changing() {
         assert_eq!(limits.recheck_after().is_none(), is_taken);
     }
 }
+
+#[test]
+fn explain_names_the_character_that_makes_a_name_differ_from_that_of_a_rule() {
+    for (name, code) in [("mu\u{308}ller-1", "U+0308"), ("müller\u{2011}1", "U+2011")] {
+        let (_, text) = output(&format!("explain --limit user:müller-1=1Mi user:{name}"));
+        assert!(text.contains(code), "{text}");
+    }
+}

@@ -67,6 +67,16 @@ fn a_rule_without_effect_is_quoted_with_the_remedy() {
         ("client:cam-#", "write cam-*"),
         ("user:\"bob\"", "write bob"),
         ("user:a;address:b", "comma"),
+        ("user:cam&address:a/b", "comma"),
+        ("user:cam&&client:c", "comma"),
+        ("user:cam+client:c", "comma"),
+        ("client:a;client:b", "a rule for each"),
+        ("user:a,client:b&user:c", "a rule for each"),
+        ("user:mu\u{308}ller", "combining accent (U+0308)"),
+        (
+            "vhost:/shop",
+            "write shop for the vhost in amqp://host/shop, or %2Fshop",
+        ),
         ("user:/CN=a/O=b", "write CN=a"),
         ("user:CN=a", "--tls-client-ca"),
         ("vhost:+.a", "write vhost:*.a"),
@@ -100,6 +110,8 @@ fn working_rules_cause_no_warning() {
         "--protocol=mqtt address:/topic/# address:orders.*",
         "--rate=user:a=100B/s --rate=user:b=1M/s --rate=user:c=0/s --linger=1m --local-user=guest",
         "address:d/+/# address:d/#",
+        "user:R&D user:müller vhost:%2Fshop --group=//g=a --group=%2Fshop/g=a",
+        "--limit=address:debug=16 --limit=user:a=64B --limit=user:b=0 --max-message-size=1000",
         "address:/q address:q address:c++ address:queue://r",
         "address:# address:$SYS/#",
         "user:* user:a* user:a client:a* vhost:a,user:*",
@@ -277,5 +289,20 @@ fn a_connect_timeout_that_a_repeated_syn_would_miss_causes_a_warning() {
         let found = warnings(&format!("--connect-timeout={timeout}"));
         let own = found.iter().filter(|it| it.contains("--connect-timeout"));
         assert_eq!(own.count(), expected, "{timeout}: {found:?}");
+    }
+}
+
+#[test]
+fn a_small_limit_without_a_unit_fails_a_strict_check_and_a_slash_before_a_vhost_does_not() {
+    for (flag, hint, strict_code) in [
+        ("--limit user:backup=64", "64Ki or 64Mi, or 64B", 78),
+        ("--max-message-size 256", "256 means bytes", 78),
+        ("--group /shop/devs=a", "or %2Fshop", 0),
+        ("--deny user:a,vhost:/shop", "or %2Fshop", 0),
+    ] {
+        let (code, text) = super::input::check(flag);
+        assert!(code == 0 && text.contains(hint), "{text}");
+        let strict = super::input::output(&format!("--check --strict {flag}"));
+        assert_eq!(strict.0, strict_code, "{flag}");
     }
 }
