@@ -22,6 +22,14 @@ pub(crate) fn meant(typed: &str, known: &[&'static str]) -> Option<&'static str>
         .or_else(|| with_all_words(&typed, known, |typed, word| typed == word))
         .or_else(one_slip)
         .or_else(|| with_all_words(&typed, known, may_stand_for))
+        .or_else(|| without_topic(&typed, known))
+}
+
+/// The name behind a needless first word, as in `--tls-reload-interval`. A single word would fit too many.
+fn without_topic(typed: &[&str], known: &[&'static str]) -> Option<&'static str> {
+    let (topic, rest) = typed.split_first()?;
+    let found = known.iter().copied().find(|name| words(name) == rest);
+    found.filter(|_| rest.len() > 1 && TOPICS.contains(topic))
 }
 
 /// The first name that has a matching word for each typed word.
@@ -85,6 +93,8 @@ const SYNONYMS: [(&str, &str); 7] = [
     ("ssl", "tls"),
     ("listener", "listen"),
 ];
+/// Words that a flag covers without naming them. `upstream` is not among them, because it means the other side.
+const TOPICS: [&str; 7] = ["tls", "ssl", "cert", "limits", "config", "mqtt", "amqp"];
 /// A shorter word is too close to too many others to be abbreviated or misspelt.
 const MIN_LETTERS: usize = 3;
 /// From this length, a word is still recognized with two wrong letters.

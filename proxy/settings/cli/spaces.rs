@@ -9,7 +9,7 @@ use std::iter::Peekable;
 use super::addresses::split_listener;
 use super::definitions::{EXCESS_RULE, Flag};
 use super::per_listener::PREFIX;
-use super::{values, without_password};
+use super::{quoted, values, without_password};
 
 /// The whole value that begins with `first`. Takes its further words, also if they are ambiguous.
 pub(super) fn whole_value(
@@ -31,6 +31,14 @@ pub(super) fn whole_value(
         value += &word;
     }
 
+    if let Some(meant) = split_value(form, &value, words) {
+        let (flag, first) = (flag.name, without_password(first));
+        let meant = quoted(&without_password(&meant)).to_string();
+        return Err(format!(
+            "{flag} {first}: a space ends the value; write {flag} {meant}"
+        ));
+    }
+
     let separator = separator(form, &value);
     gaps.retain(|&gap| separator.is_none_or(|at| gap != at && gap != at + 1));
     if let Some(&gap) = gaps.first() {
@@ -43,6 +51,40 @@ pub(super) fn whole_value(
         value.extend(next_if(words, is_unit));
     }
     Ok(value)
+}
+
+/// The value that was meant, if the next words continue it in a way that is not joined in silence. Takes these words.
+fn split_value(
+    form: &str,
+    start: &str,
+    words: &mut Peekable<impl Iterator<Item = OsString>>,
+) -> Option<String> {
+    let mut value = start.to_owned();
+    while let Some(word) = next_if(words, |word| joint(form, &value, word).is_some()) {
+        value += joint(form, &value, &word).unwrap_or_default();
+        value += &word;
+    }
+    (value != start).then_some(value)
+}
+
+/// What belongs between a value and the next word; none if that word is no part of the value.
+fn joint(form: &str, value: &str, word: &str) -> Option<&'static str> {
+    let is_rule = matches!(form, "RULE" | "SELECTORS=MODE");
+    let lacks_amount = is_rule && value.contains(':') && !value.contains('=');
+    let has_space_beside = |marks: &[char]| value.ends_with(marks) || word.starts_with(marks);
+    let has_thousands = value.ends_with(|c: char| c.is_ascii_digit())
+        && word.chars().take_while(char::is_ascii_digit).count() == 3;
+
+    match form {
+        "GROUP" if has_space_beside(&[',']) => Some(""),
+        "RULE" | "SELECTORS=MODE" | "SELECTORS" if has_space_beside(&[':', '=', ',']) => Some(""),
+        _ if lacks_amount && word.contains(':') => Some(","),
+        _ if lacks_amount && word.contains('=') => Some(" "),
+        "SIZE" | "SIZE|auto" | "N" | "DURATION" | "RULE" if has_thousands && !lacks_amount => {
+            Some("")
+        }
+        _ => None,
+    }
 }
 
 /// The value in the word after a flag, without the `=` of `--linger =10s`.

@@ -144,6 +144,23 @@ fn an_ambiguous_line_gets_one_error() {
         ("--group v/g=CN= a", "may be part of a name"),
         ("--limit user:a, client:b = 1Mi", "beside a comma"),
         ("--limit user:a =", "the size is empty"),
+        (
+            "--limit address: a/#=8Mi",
+            "a space ends the value; write --limit 'address:a/#=8Mi'",
+        ),
+        ("--limit user :a = 8Mi", "write --limit user:a=8Mi"),
+        (
+            "--limit user:a client:b=8Mi",
+            "write --limit user:a,client:b=8Mi",
+        ),
+        ("--limit user:Jo Doe=8Mi", "write --limit 'user:Jo Doe=8Mi'"),
+        ("--deny client: m7", "write --deny client:m7"),
+        ("--group g/n=a, b , c", "write --group g/n=a,b,c"),
+        (
+            "--max-message-size 1 000 000",
+            "write --max-message-size 1000000",
+        ),
+        ("--rate user:a=1 000msg/s", "write --rate user:a=1000msg/s"),
     ] {
         for (code, text) in [check(line), output(&format!("--check {line}"))] {
             assert!(code != 0 && text.contains(expected), "{line}: {text}");
