@@ -11,6 +11,7 @@ use policy::{
 };
 
 use super::live::ask_for_snapshot;
+use super::shared::server_names::about_server_name;
 use super::snapshot::{NodeLimits, Snapshots};
 use crate::services::names::without_signatures;
 use crate::settings::cli::subcommands::{RUNNING, wanted_address};
@@ -271,6 +272,8 @@ impl Config {
         if spec.mode == Mode::DryRun {
             paragraphs.push("--dry-run: larger messages are logged and forwarded".to_owned());
         }
+        let limits = self.settings.policy.identify(&question.who, syntax);
+        paragraphs.extend(about_server_name(&limits, question.who.vhost));
         paragraphs.extend(message.warnings());
         paragraphs.extend(self.first_warnings(&paragraphs.join("\n")));
         paragraphs.join("\n\n")

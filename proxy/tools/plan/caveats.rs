@@ -11,6 +11,7 @@ use crate::services::traffic::{Note, ProblemKind, SizeClass};
 use crate::tools::report::observed::Observed;
 use crate::tools::shared::broker_side::{REMINDER, needs_reminder};
 use crate::tools::shared::draft::size_text;
+use crate::tools::shared::server_names::about_server_name;
 use crate::tools::shared::state_caveats;
 use crate::tools::shared::text::{bytes, last_seen};
 use crate::tools::shared::watch_time::Tightening;
@@ -25,6 +26,7 @@ pub(super) fn of(change: &PlannedChange, observed: &[&Observed]) -> Vec<String> 
     for observed in observed {
         notes.extend(about_broker(change, observed));
         notes.extend(about_workers(change, observed));
+        notes.extend(about_server_names(change, observed));
 
         let clients = state_caveats::about_clients(observed, change.now.judge.policy());
         notes.extend(clients.iter().map(|text| format!("Not judged: {text}")));
@@ -145,6 +147,16 @@ fn about_workers(change: &PlannedChange, observed: &Observed) -> Vec<String> {
             format!("The worker {name} has received {job}, and may newly send only {limit}. It may be unable to retry or copy such a job.")
         })
     }))
+}
+
+/// Clients choose their server names, so only that of the largest message is named.
+fn about_server_names(change: &PlannedChange, observed: &Observed) -> Option<String> {
+    let notes = observed.classes.iter().map(|class| &class.largest);
+    let mut of_mqtt = notes.filter(|note| note.syntax == AddressSyntax::Topic);
+    of_mqtt.find_map(|note| {
+        let limits = note.limits(change.then.judge.policy());
+        about_server_name(&limits, note.client.vhost.as_deref())
+    })
 }
 
 fn about_broker(change: &PlannedChange, observed: &Observed) -> Vec<String> {

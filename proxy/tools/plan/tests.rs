@@ -518,3 +518,24 @@ fn sizes_of_an_older_version_cause_doubt_only_for_a_client_that_may_have_had_a_t
         assert!(!has_doubt(&site), "{user}");
     }
 }
+
+#[tokio::test]
+async fn a_server_name_that_counts_as_the_default_vhost_is_explained() {
+    let mut site = TestSite::new("--max-message-size 1Mi");
+    site.pass(
+        ["mqtt.example", "a", "c"],
+        policy::Direction::ToBroker,
+        "t",
+        &[5000],
+    );
+    for (rule, is_explained) in [
+        ("vhost:/", true),
+        ("vhost:mqtt.example", false),
+        ("user:a", false),
+    ] {
+        let file = format!("--max-message-size 1Mi\n--limit {rule}=1Ki");
+        let text = with_forecast(&site.node, &file, output::text);
+        let sentence = "server name mqtt.example count as vhost:/";
+        assert_eq!(text.contains(sentence), is_explained, "{text}");
+    }
+}

@@ -10,6 +10,7 @@
 
 pub(super) mod broker_side;
 pub(super) mod draft;
-pub(super) mod state_caveats;
+pub(super) mod server_names;
+pub(crate) mod state_caveats;
 pub(super) mod text;
 pub(super) mod watch_time;

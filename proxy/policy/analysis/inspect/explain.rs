@@ -66,7 +66,7 @@ impl Question<'_> {
                 }
                 _ => !client.matches(selector),
             });
-            others.push((rule, self.describe(mismatches)));
+            others.push((rule, self.describe(mismatches, client)));
         }
 
         matching.extend(others);
@@ -75,10 +75,14 @@ impl Question<'_> {
     }
 
     /// Names a selector that does not match, or else the names that the question lacks.
-    fn describe<'a>(&self, mismatches: impl Iterator<Item = &'a Selector>) -> WhyNot {
+    fn describe<'a>(
+        &self,
+        mismatches: impl Iterator<Item = &'a Selector>,
+        client: &KnownClient<'_>,
+    ) -> WhyNot {
         let mut missing = Vec::new();
         for selector in mismatches {
-            match self.missing_name(selector) {
+            match self.missing_name(selector, client) {
                 Some(kind) => missing.push(kind),
                 None => return WhyNot::Mismatch(selector.clone()),
             }
@@ -88,8 +92,10 @@ impl Question<'_> {
     }
 
     /// The kind of a name that a selector asks for, and that the question lacks.
-    fn missing_name(&self, selector: &Selector) -> Option<&'static str> {
-        let who = self.who;
+    fn missing_name(&self, selector: &Selector, client: &KnownClient<'_>) -> Option<&'static str> {
+        // An MQTT user name such as `shop:alice` may have named the vhost.
+        let is_split = client.names().user != self.who.user;
+        let who = if is_split { *client.names() } else { self.who };
         let (kind, is_missing) = match selector {
             Selector::Peer(_) => ("peer", who.peer.is_none()),
             Selector::Address(_) => ("address", self.address.is_none()),

@@ -195,3 +195,16 @@ fn explain_names_the_character_that_makes_a_name_differ_from_that_of_a_rule() {
         assert!(text.contains(code), "{text}");
     }
 }
+
+#[test]
+fn explain_uses_the_vhost_in_which_the_rules_see_an_mqtt_client() {
+    let rules = "explain --protocol mqtt --limit vhost:big=8Mi --limit vhost:/=1Ki";
+    for (message, expected) in [
+        ("user:big:alice", "vhost:/=1Ki: vhost:/ does not match"),
+        ("user:alice", "vhost:big=8Mi: may apply, but"),
+        ("vhost:mqtt.example", "name mqtt.example count as vhost:/"),
+    ] {
+        let (_, text) = output(&format!("{rules} {message}"));
+        assert!(text.contains(expected), "{text}");
+    }
+}
