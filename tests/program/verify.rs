@@ -45,7 +45,12 @@ fn limits_are_in_force_only_without_a_dry_run_and_with_their_file_loaded() {
     let conversation = Conversation::start(&[&flag, "--reload-interval=0s"]);
     let sidecar = &conversation.sidecar;
     let table = [
-        ("--max-receive-size 1Mi", "fail no limit"),
+        ("--rate 5msg/s", "fail no limit"),
+        ("--max-receive-size 1Mi", "unknown only received messages"),
+        (
+            "--max-receive-size 1Mi\n--dry-run",
+            "fail this is a dry run",
+        ),
         (
             "--max-message-size 1Mi\n--dry-run",
             "fail this is a dry run",

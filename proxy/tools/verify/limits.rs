@@ -17,7 +17,7 @@ pub(super) fn checks(policy: &Arc<Policy>, classes: &[SizeClass]) -> Vec<Check> 
     let mut rules = Vec::from_iter(policy.usage().filter(sent));
     let default = rules.pop().expect("the default comes last");
 
-    let enforced = enforcement(policy.mode(), &default, &rules);
+    let enforced = enforcement(policy, &default, &rules);
     match general_exemption(policy, classes).filter(|_| enforced.status != Status::Fail) {
         Some(rule) if policy.warning_rules().any(|it| *it == rule) => {
             vec![CheckTopic::Limits.fail(
@@ -84,19 +84,26 @@ fn general_exemption(policy: &Arc<Policy>, classes: &[SizeClass]) -> Option<Rule
 }
 
 /// Whether the size of sent messages is limited.
-fn enforcement(mode: Mode, default: &RuleUsage<'_>, rules: &[RuleUsage<'_>]) -> Check {
+fn enforcement(policy: &Policy, default: &RuleUsage<'_>, rules: &[RuleUsage<'_>]) -> Check {
     let add_default =
         "Set --max-message-size. `sizegate suggest` proposes limits that fit the traffic.";
     let counted = counted(rules.len(), "rule");
 
+    let has_no_rule = rules.iter().all(|it| it.limit.size.0 == 0);
+    let has_any_limit = policy.usage().any(|it| it.limit.size.0 > 0);
+
     match default.limit.size.0 {
-        0 if rules.iter().all(|it| it.limit.size.0 == 0) => {
+        0 if !has_any_limit => {
             CheckTopic::Limits.fail("no limit is set for the size of sent messages", add_default)
         }
-        _ if mode == Mode::DryRun => CheckTopic::Limits.fail(
+        _ if policy.mode() == Mode::DryRun => CheckTopic::Limits.fail(
             "this is a dry run, so no limit is enforced",
             "Remove --dry-run.",
         ),
+        // Only the operator knows on which side the protected broker is.
+        0 if has_no_rule => CheckTopic::Limits
+            .unknown("only received messages have a limit, which protects a bridge but not the upstream broker")
+            .advise("If that broker needs protection too, set --max-message-size."),
         0 if default.has_applied => CheckTopic::Limits.fail(
             "clients send messages that match no rule, and these have no limit",
             add_default,
