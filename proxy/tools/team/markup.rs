@@ -1,6 +1,6 @@
 //! Draws a team's page. It has no script, and only relative links, so it works below any path of a web server.
 //!
-//! maud escapes each value. A peer's text also stands in an element of its own, so that its direction stays there.
+//! maud escapes each value. Each text of a peer is in a `bdi` element, so a right-to-left name cannot reorder its line.
 
 use std::time::UNIX_EPOCH;
 

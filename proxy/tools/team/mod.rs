@@ -2,7 +2,7 @@
 //!
 //! A web server in front maps each login to one path, so nothing of another team may be in an answer. `members` decides
 //! whose a message is, and `view` copies the team's part of the records and of the observed sizes. The answers are made
-//! from that copy alone: `markup` draws it, with the sentences of `explanation`.
+//! only from that copy. `markup` renders it, with the sentences of `explanation`.
 
 mod explanation;
 mod markup;
