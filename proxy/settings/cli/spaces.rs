@@ -33,7 +33,7 @@ pub(super) fn whole_value(
 
     if let Some(meant) = split_value(form, &value, words) {
         let (flag, first) = (flag.name, without_password(first));
-        let meant = quoted(&without_password(&meant)).to_string();
+        let meant = quoted(&without_password(&meant));
         return Err(format!(
             "{flag} {first}: a space ends the value; write {flag} {meant}"
         ));
