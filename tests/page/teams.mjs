@@ -116,8 +116,8 @@ pageTest("behind that recipe, no path, query or name without its password leads 
 pageTest("a team's page says that the messages of a dry run have passed, and is legible on a phone", async (visit, page) => {
   const { url } = await startSite("--dry-run");
   await page.goto(`${url}for/vhost:shop/`);
-  await visit.has("#refusals", "Passed orders/4711", "sizegate forwarded it", "Once the limit is enforced");
-  assert.doesNotMatch(await page.innerText("#refusals"), /Refused|refused it|no error/);
+  await visit.has("#refusals", "Passed orders/4711", "sizegate forwarded the message", "Once the limit is enforced");
+  assert.doesNotMatch(await page.innerText("#refusals"), /Refused|sizegate refused|no error/);
 
   // axe-core waits for timers of no length, which the page's stopped clock would never fire.
   await page.evaluate(`(setTimeout => { ${requireTool("axe-core").source} })((task, delay) => delay || queueMicrotask(task))`);

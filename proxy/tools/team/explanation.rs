@@ -18,19 +18,33 @@ pub(super) fn explain(record: &Record) -> Explanation {
     let has_passed = context.verdict == VerdictKind::WouldDeny.as_str();
     let is_delivery = context.direction == Direction::ToClient.as_str();
 
-    let (outcome, advice) = match (has_passed, is_delivery) {
-        (true, _) => (
-            "sizegate forwarded it, because this limit was not enforced yet",
-            "Once the limit is enforced, such a message will be refused. Make it smaller, or ask the operator for a higher limit.",
-        ),
-        (false, false) => (
-            "sizegate refused it, and no receiver got it",
-            "Do not send it again unchanged. Make it smaller, for example by sending a link to its data, or ask the operator for a higher limit.",
-        ),
-        (false, true) => (
-            "sizegate did not deliver it to this client",
-            "Ask its sender for smaller messages, or ask for a higher receive limit.",
-        ),
+    // The record of a message beyond a rate has no size and no limit.
+    let sizes = message.size.zip(context.limit);
+    let excess = match sizes.map(|(size, limit)| (exact_size(size), exact_size(limit))) {
+        Some((size, limit)) if message.size_is_lower_bound => {
+            format!("The message had at least {size}, and its limit was {limit}")
+        }
+        Some((size, limit)) => format!("The message had {size}, and its limit was {limit}"),
+        None => "The client was sending faster than its rate allows".to_owned(),
+    };
+
+    let outcome = match (has_passed, is_delivery) {
+        (true, _) => "sizegate forwarded the message, because this limit was not enforced yet",
+        (false, false) => "sizegate refused the message, and no receiver got it",
+        (false, true) => "sizegate did not deliver the message to this client",
+    };
+
+    let advice = match sizes {
+        None => "Send more slowly, or ask the operator for a higher rate.",
+        Some(_) if is_delivery => {
+            "Ask its sender for smaller messages, or ask for a higher receive limit."
+        }
+        Some(_) if has_passed => {
+            "Once the limit is enforced, such a message will be refused. Make it smaller, or ask the operator for a higher limit."
+        }
+        Some(_) => {
+            "Do not send it again unchanged. Make it smaller, for example by sending a link to its data, or ask the operator for a higher limit."
+        }
     };
 
     let mut actions = Action::ALL.into_iter();
@@ -42,16 +56,9 @@ pub(super) fn explain(record: &Record) -> Explanation {
         Some(Action::Reject) | None => "",
     };
 
-    let bound = match message.size_is_lower_bound {
-        true => "at least ",
-        false => "",
-    };
-    let (size, limit) = (exact_size(message.size), exact_size(context.limit));
     Explanation {
         has_passed,
-        cause: format!(
-            "The message had {bound}{size}, and its limit was {limit}. {outcome}.{consequence}"
-        ),
+        cause: format!("{excess}. {outcome}.{consequence}"),
         advice,
     }
 }

@@ -153,7 +153,7 @@ async fn no_answer_changes_with_the_traffic_of_another_team() {
     let later = Timestamp(SystemTime::now() + Duration::from_hours(1));
     let mut flood = record(json!({"vhost": "lab", "user": "app", "timestamp": later}));
     while records.revision() <= 10_000 {
-        flood.message.size += 1;
+        flood.message.size = Some(records.revision());
         records.add(flood.clone());
     }
     assert_eq!(answers(&site).await, before);
@@ -228,20 +228,31 @@ fn the_explanation_says_what_has_happened_to_the_message() {
     for (fields, end) in [
         (
             json!({"size_is_lower_bound": true}),
-            "had at least 2,000,000 bytes, and its limit was 1,024 bytes. sizegate refused it, and no receiver got it.",
+            "had at least 2,000,000 bytes, and its limit was 1,024 bytes. sizegate refused the message, and no receiver got it.",
         ),
         (json!({"action": "drop"}), "The sender got no error."),
         (json!({"action": "close"}), "connection was closed too."),
         (
             json!({"direction": "receive"}),
-            "did not deliver it to this client.",
+            "did not deliver the message to this client.",
         ),
         (
             json!({"verdict": "would-deny", "action": "close"}),
-            "sizegate forwarded it, because this limit was not enforced yet.",
+            "sizegate forwarded the message, because this limit was not enforced yet.",
         ),
     ] {
         let cause = explain(&record(fields)).cause;
         assert!(cause.ends_with(end), "{cause}");
+    }
+}
+
+#[tokio::test]
+async fn a_refusal_for_a_rate_shows_that_rate_and_no_size() {
+    let site = site_with([json!({
+        "user": "a", "reason": "rate", "size": null, "limit": null, "rule": "--rate user:*=5msg/s",
+    })]);
+    let (_, page) = get(&site, "/for/user:a/").await;
+    for text in ["faster than its rate", "Send more slowly", "rule of 5msg/s"] {
+        assert!(page.contains(text) && !page.contains("bytes"), "{page}");
     }
 }

@@ -92,7 +92,7 @@ pub(super) fn limits_met(team: &Team, services: &Services) -> Vec<LimitMet> {
             continue;
         }
 
-        let rule = shown_rule(team, names, &limit.rule).to_owned();
+        let rule = shown_rule(team, names, &limit.rule);
         let key = (direction as usize, limit.ceiling(), rule.clone());
         let row = rows.entry(key).or_insert(LimitMet {
             direction,
@@ -141,14 +141,14 @@ fn shown_record(team: &Team, record: Arc<Record>) -> Record {
     let mut record = Arc::unwrap_or_clone(record);
     if rule != record.context.rule || group != record.context.group.as_deref() {
         let context = Arc::make_mut(&mut record.context);
-        context.rule = rule.to_owned();
+        context.rule = rule;
         context.group = group.map(str::to_owned);
     }
     record
 }
 
 /// The text of a rule that has applied to a client, if it names only that client and the addresses of its message.
-fn shown_rule<'a>(team: &Team, names: LoggedNames<'_>, rule: &'a RuleLabel) -> &'a str {
+fn shown_rule(team: &Team, names: LoggedNames<'_>, rule: &RuleLabel) -> String {
     let is_own = |selector: &Selector| {
         let text = selector.to_string();
         let name = text.split_once(':').map(|(_, name)| name);
@@ -164,9 +164,14 @@ fn shown_rule<'a>(team: &Team, names: LoggedNames<'_>, rule: &'a RuleLabel) -> &
 
     // A record's rule may have lost a token, and then no longer be readable.
     let is_unread = rule.typed().is_some() && rule.selectors().is_empty();
-    match !is_unread && rule.selectors().iter().all(is_own) {
-        true => rule,
-        false => SHARED_RULE,
+    if !is_unread && rule.selectors().iter().all(is_own) {
+        return rule.to_string();
+    }
+
+    // No other field of a record has the rate.
+    match rule.value().filter(|_| rule.flag() == "--rate") {
+        Some(rate) => format!("{SHARED_RULE} of {rate}"),
+        None => SHARED_RULE.to_owned(),
     }
 }
 
