@@ -145,7 +145,7 @@ fn irregular_traffic_passes_its_own_suggestion() {
 #[test]
 fn a_second_round_changes_only_the_limits_with_permitted_traffic() {
     let file = "# mine\n--rate=user:*=1Mi/s\n--max-message-size=1Mi\n--limit\tuser:idle=9M\n--limit user:free=0\n\
-                --limit user:meter=64\n--limit 'address:a/#=64Mi'  # why\n";
+                --limit user:meter=64B\n--limit 'address:a/#=64Mi'  # why\n";
     assert_eq!(run(file, Topic, &[]).0, format!("{file}{IDLE}\n"));
     let messages = [
         ("u", "a/b", 600_000),
@@ -300,7 +300,7 @@ fn a_refusal_by_a_rule_proposes_to_resize_that_rule() {
     for (rule, size, proposed) in [
         ("user:celery=2Mi", 5_000_000, "user:celery=8Mi"),
         ("address:jobs=2Mi", 5_000_000, "address:jobs=8Mi"),
-        ("client:q7=100", 500, "client:q7=1Ki"),
+        ("client:q7=100B", 500, "client:q7=1Ki"),
     ] {
         let day = [message("celery@q7", "jobs", size)];
         let (file, _) = run(&format!("--limit {rule}"), Topic, &day);
