@@ -2,8 +2,6 @@
 //!
 //! maud escapes each value. Each text of a peer is in a `bdi` element, so a right-to-left name cannot reorder its line.
 
-use std::time::UNIX_EPOCH;
-
 use aws_lc_rs::digest::{SHA256, digest};
 use data_encoding::BASE64;
 use hyper::header::HeaderValue;
@@ -14,6 +12,7 @@ use super::explanation::{exact_size, explain};
 use super::view::{LimitMet, SeenMessage, TeamRefusals};
 use super::{FILTER, RECORDS_FILE};
 use crate::services::telemetry::{Record, Timestamp};
+use crate::tools::report::records::to_the_second;
 use crate::tools::shared::text::printable;
 
 pub(super) fn page(refusals: &TeamRefusals<'_>, limits: &[LimitMet]) -> Html {
@@ -180,7 +179,7 @@ fn name(text: &str) -> Html {
 }
 
 fn time(time: Timestamp) -> Html {
-    let exact = humantime::format_rfc3339_seconds(time.0.max(UNIX_EPOCH)).to_string();
+    let exact = to_the_second(time);
     html! { time datetime=(exact) { (exact.replace('T', " ").replace('Z', " UTC")) } }
 }
 

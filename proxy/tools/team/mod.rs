@@ -19,6 +19,7 @@ use hyper::{Response, StatusCode, Uri};
 use self::members::Team;
 use self::view::{TeamRefusals, limits_met};
 use super::live::facts::{Facts, MEMORY_SHORT};
+use super::report::records::MAX_FILTER;
 use super::shared::text::json_text;
 use crate::services::Services;
 use crate::services::blocking::run_blocking;
@@ -51,6 +52,7 @@ fn answer(uri: &Uri, services: &Services) -> Response<Full<Bytes>> {
 
     let mut query = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
     let filter = query.find(|(key, _)| key == FILTER).unwrap_or_default().1;
+    let (filter, _) = filter.split_at(filter.floor_char_boundary(MAX_FILTER));
     let refusals = TeamRefusals::find(&team, records.list(), filter.trim());
     if file == RECORDS_FILE {
         return found("application/json", json_text(&refusals));

@@ -15,7 +15,7 @@ use crate::services::Services;
 use crate::services::telemetry::{Record, RecordList, Timestamp};
 use crate::services::traffic::Note;
 use crate::services::traffic::sizes::replay::{self, Judge};
-use crate::tools::refusals::best_match;
+use crate::tools::report::records::matching;
 
 /// The records of a team that match a search. This is also `refusals.json`.
 #[derive(Debug, Serialize)]
@@ -25,7 +25,7 @@ pub(super) struct TeamRefusals<'a> {
     /// No later refusal of the team is missing.
     pub(super) complete_since: Timestamp,
     /// Exact matches first, and otherwise the newest first.
-    pub(super) records: Vec<Record>,
+    pub(super) records: Vec<Arc<Record>>,
 }
 
 /// A limit in force, with the team's largest messages that it applies to.
@@ -57,15 +57,13 @@ impl<'a> TeamRefusals<'a> {
         let complete_since = losses.fold(list.complete_since, |since, (_, at)| since.max(*at));
 
         // The search sees only what is shown. Otherwise its results would reveal the rest.
-        let shown = own.into_iter().map(|record| shown_record(team, record));
-        let mut found = Vec::from_iter(shown.filter_map(|it| Some((best_match(&it, filter)?, it))));
-        found.sort_by_key(|(quality, _)| *quality);
+        let shown = Vec::from_iter(own.into_iter().map(|record| shown_record(team, record)));
 
         Self {
             team: team.to_string(),
             filter,
             complete_since,
-            records: Vec::from_iter(found.into_iter().map(|(_, record)| record)),
+            records: matching(&shown, filter).into_iter().cloned().collect(),
         }
     }
 }
@@ -133,14 +131,13 @@ fn names_in_note<'a>(note: &'a Note, group: Option<&'a str>) -> LoggedNames<'a> 
 }
 
 /// A record without the texts that may name another team.
-fn shown_record(team: &Team, record: Arc<Record>) -> Record {
+fn shown_record(team: &Team, mut record: Arc<Record>) -> Arc<Record> {
     let label = RuleLabel::of_stored(&record.context.rule);
     let rule = shown_rule(team, names_of(&record), &label);
     let group = record.context.group.as_deref().and(team.group());
 
-    let mut record = Arc::unwrap_or_clone(record);
     if rule != record.context.rule || group != record.context.group.as_deref() {
-        let context = Arc::make_mut(&mut record.context);
+        let context = Arc::make_mut(&mut Arc::make_mut(&mut record).context);
         context.rule = rule;
         context.group = group.map(str::to_owned);
     }
