@@ -72,6 +72,9 @@ fn a_guess_gets_one_line_with_the_command_signal_or_flag_that_was_meant() {
         ("explain network:10.0.0.0/8", "not an IP address"),
         ("explain user:a 1883", "add --running"),
         ("--reload=5s", "--reload-interval? SIGHUP"),
+        ("--tls-reload-interval=5s", "mean --reload-interval?"),
+        ("--mqtt-max-message-size=1Mi", "mean --max-message-size?"),
+        ("--upstream-tls-min-version=1.3", "lists those that exist"),
         ("--list=:1", "mean --listen?"),
         ("--debug", "--debug-for"),
         ("--host=b", "mean --upstream?"),
@@ -134,5 +137,26 @@ fn a_rule_that_would_fail_too_is_not_advised() {
     ] {
         let (_, text) = output(&format!("--check {flag} {typed}"));
         assert!(text.contains(typed) && text.contains(fault), "{text}");
+    }
+}
+
+#[test]
+fn the_help_names_the_exceptions_that_the_program_makes() {
+    for (line, text) in [
+        ("--help", "user:*=100; none is no limit"),
+        ("--help", "would have been refused. --deny still applies"),
+        ("--help", "of TLS, or else from a user name"),
+        ("--help", "(PEM, or one list in DER)"),
+        (
+            "plan --help",
+            "deny a client that passes today, or plan cannot tell",
+        ),
+        ("plan --help", "is empty, removes the default limit"),
+    ] {
+        let help = Vec::from_iter(output(line).1.split_whitespace()).join(" ");
+        assert!(help.contains(text), "{text}: {help}");
+    }
+    for value in ["none", "user:*=none"] {
+        assert_eq!(output(&format!("--check --connections {value}")).0, 0);
     }
 }
