@@ -85,6 +85,8 @@ fn explain_counts_the_rules_that_do_not_match() {
 
 byte rate: --rate user:u7=1B/s
   99 other rules do not match
+
+over the rate: delay, the default of --on-excess
 ";
     assert_eq!(explain(&format!("{rules} user:u7")).1, expected);
 
