@@ -57,8 +57,15 @@ fn label_fault(line: &str) -> Option<&'static str> {
 
 /// Whether a line has a row of a section. A fingerprint is as long, but has only hexadecimal digits.
 fn has_base64(line: &str) -> bool {
-    let mut words = line.split(|c: char| !c.is_ascii_alphanumeric() && c != '+' && c != '/');
-    words.any(|word| word.len() >= MIN_ROW && !word.chars().all(|c| c.is_ascii_hexdigit()))
+    // A part of a URL can look the same, so the row has to be a whole word.
+    let is_row = |word: &str| {
+        word.len() >= MIN_ROW
+            && word
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || "+/=".contains(c))
+            && !word.chars().all(|c| c.is_ascii_hexdigit())
+    };
+    line.split([' ', '\t', '\\', '"', '\'']).any(is_row)
 }
 
 const NO_BEGIN: &str = "its BEGIN line is damaged or missing; the line before its Base64 must be exactly \
@@ -67,3 +74,16 @@ const NO_BEGIN: &str = "its BEGIN line is damaged or missing; the line before it
 const OTHER_CONTENTS: [&str; 3] = [" KEY", " PARAMETERS", " REQUEST"];
 /// Rows have 64 characters, but some programs write 60.
 const MIN_ROW: usize = 60;
+
+#[cfg(test)]
+#[test]
+fn a_long_url_is_no_row_of_a_section() {
+    let row = "MIIB/zk+".repeat(8);
+    for (line, is_row) in [
+        ("{}", true),
+        ("  > {} ", true),
+        ("URI:http://ca.example/{}.crl", false),
+    ] {
+        assert_eq!(has_base64(&line.replace("{}", &row)), is_row, "{line}");
+    }
+}

@@ -181,3 +181,18 @@ fn a_broker_that_closes_in_silence_is_a_problem_until_it_has_served_a_client() {
         assert!(field(&top["problems"][0], "text").contains("add --upstream-tls"));
     }
 }
+
+#[test]
+fn a_broker_that_closes_each_login_is_not_taken_for_frozen() {
+    let node = Conversation::start(&[]);
+    let listen = node.sidecar.listen().to_string();
+    // A frozen broker is reported after five seconds.
+    let start = std::time::Instant::now();
+    while start.elapsed().as_secs() < 6 {
+        let (mut client, broker) = node.client_waiting(&Connect::new(Version::V311, "faulty"));
+        drop(broker);
+        client.expect_gone("the broker's close");
+        let top = crate::snapshot::printed(std::path::Path::new("."), &["top", "--once", &listen]);
+        assert!(!top.contains("logins get no answer"), "{top}");
+    }
+}

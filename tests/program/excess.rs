@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::quotas::{counts, with_file};
 use crate::refusals::records;
 use crate::snapshot::{printed, run};
-use crate::support::mqtt::{PINGREQ, PUBACK, Version, ack, publish};
+use crate::support::mqtt::{Connect, PINGREQ, PUBACK, Version, ack, publish};
 use crate::support::{Conversation, PROTOCOLS, Peer, amqp10, amqp091, field, message, pass};
 
 /// Reads the answer to a refused message, and checks that it has this text.
@@ -210,6 +210,33 @@ fn a_returned_message_has_the_text_and_is_not_forwarded_without_its_body() {
         .metric_becomes("sizegate_throttled_total", &labels, 1.0);
 }
 
+#[test]
+fn a_worker_is_delayed_after_one_refusal_also_on_another_channel() {
+    let node = Conversation::start(&["--rate=1msg/1h", "--on-excess=refuse"]);
+    let (mut client, mut broker) = node.greeted("amqp091");
+    pass(&mut client, &mut broker, &amqp091::channel_open(2), "open");
+    pass(
+        &mut broker,
+        &mut client,
+        &amqp091::channel_open_ok(2),
+        "open-ok",
+    );
+    pass(&mut client, &mut broker, &amqp091::get(2, false), "get");
+    pass(
+        &mut broker,
+        &mut client,
+        &amqp091::Message::on(2, 10).got(1),
+        "a job",
+    );
+
+    let result = amqp091::published(10);
+    pass(&mut client, &mut broker, &result, "the burst");
+    client.send(&result);
+    counts(&node, "refused", 1);
+    client.send(result.repeat(2));
+    counts(&node, "delayed", 1);
+}
+
 /// A close would cost the messages in flight, and a client may resend the same batch after each reconnect.
 #[test]
 fn a_rate_closes_no_mqtt_connection() {
@@ -266,7 +293,10 @@ fn only_a_rate_that_stays_exhausted_ends_a_loop_of_resends() {
 fn the_hint_of_a_long_backlog_names_the_mode_that_then_drops_it() {
     let (node, reload) = with_file("--rate client:a=1msg/10s", &[]);
     let reading = publish(Version::V311, 0, 0, "t", b"21.5");
-    let (mut client, mut broker) = node.client(Version::V311, "a");
+    let (mut client, mut broker) = node.client_with(&Connect {
+        user: Some("fleet"),
+        ..Connect::new(Version::V311, "a")
+    });
     client.send(reading.repeat(10));
     broker.expect(&reading, "the burst");
     assert!(
@@ -284,6 +314,7 @@ fn the_hint_of_a_long_backlog_names_the_mode_that_then_drops_it() {
         &node,
         "--rate client:a=1msg/10s\n--on-excess client:a=refuse",
     );
+    broker.expect(&reading, "the burst of the new mode");
     pass(&mut client, &mut broker, &PINGREQ, "a ping, and no backlog");
 }
 

@@ -170,6 +170,9 @@ pub(in crate::relay) fn record_end<S: Socket>(
         .finish(&mut Recorder::new(&mut meter, &mut parts.record));
     parts.record.add_turn(&meter, [0; 2], &mut *parts.gate);
 
+    if parts.closing.has_left(Side::Broker) {
+        parts.record.broker_has_closed();
+    }
     let [client, broker] = parts.directions.both().map(Forwarder::first_bytes);
     parts
         .record

@@ -352,6 +352,13 @@ impl ConnectionRecord {
         }
     }
 
+    /// Records that the broker has closed the connection. Even without an answer, that shows that it is not frozen.
+    pub(super) fn broker_has_closed(&self) {
+        if self.broker.awaited().is_some() {
+            self.services.brokers.silence().end();
+        }
+    }
+
     /// Records what the end of the connection shows about the broker. `lost` bytes have not reached it.
     pub(super) fn check_broker(
         &mut self,
@@ -574,10 +581,8 @@ impl Observer for ConnectionRecord {
 
     fn over_limit(&mut self, refusal: Refusal, hints: Hints) {
         if refusal.reason != RefusalReason::Size {
-            // A delay of more than seconds would look like a hang.
             if let Some(rates) = &mut self.refusing_rates
                 && hints.is_part_of_work
-                && refusal.reason == RefusalReason::Rate(Retry::Soon)
                 && refusal.verdict == VerdictKind::Denied
             {
                 rates.spare();

@@ -286,6 +286,10 @@ impl BrokerStates {
                 self.cuts.forget(broker);
                 state.remote_guests = GuestLogins::default();
             }
+            // A sidecar starts before its broker, and that wait must leave no trace as an outage.
+            if result.is_ok() && !state.was_ever_up {
+                state.latest_outage = None;
+            }
             state.is_up = Some(result.is_ok());
             state.was_ever_up |= result.is_ok();
             state.follow_outage();

@@ -46,8 +46,8 @@ impl BrokerSilence {
         });
     }
 
-    /// Records an answer, which its client may have left too early to get.
-    pub(super) fn end(&self) {
+    /// Records a close, or an answer that its client may have left too early to get.
+    pub(crate) fn end(&self) {
         *lock(&self.unanswered) = None;
     }
 

@@ -5,8 +5,9 @@ use std::sync::atomic::AtomicUsize;
 
 use policy::{Identity, Mode, QuotaKind, RuleLabel};
 
+use super::MetricRegistry;
 use super::report::connection_line;
-use super::{MetricRegistry, selector_for};
+use super::selector::narrow_selector_for;
 use crate::services::names::{ConnectionFields, bounded, without_signatures};
 use crate::services::quotas::OpenDebt;
 use crate::services::traffic::{ProblemKind, ProblemReport, Traffic};
@@ -173,7 +174,9 @@ impl QuotaEvent {
         };
         let hint = match self.debt {
             Some(_) => Some(DEBT_HINT.to_owned()),
-            None => self.is_flood.then(|| flood_hint(&selector_for(fields))),
+            None => self
+                .is_flood
+                .then(|| flood_hint(&narrow_selector_for(fields))),
         };
         let hint = hint.as_deref();
 

@@ -30,6 +30,15 @@ pub(crate) fn verified_selector_for(fields: &ConnectionFields<'_>) -> String {
     selector_for(&fields)
 }
 
+/// A selector without the user, for a rule that must not hit the fleet that shares it.
+pub(crate) fn narrow_selector_for(fields: &ConnectionFields<'_>) -> String {
+    let mut fields = *fields;
+    if fields.identity.client.is_some() {
+        fields.identity.user = None;
+    }
+    selector_for(&fields)
+}
+
 fn is_plain(selector: &str) -> bool {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./@=".contains(c);
     let (_, name) = selector.split_once(':').unwrap_or_default();

@@ -21,6 +21,21 @@ use crate::tools::shared::state_caveats;
 use crate::tools::shared::text::json_text;
 use crate::tools::snapshot;
 
+/// Searches the records on another thread, after all earlier searches. Many at once would take the memory and the
+/// processors of the clients.
+pub(crate) async fn search_in_turn<T: Send + 'static>(
+    search: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, BlockingError> {
+    static TURN: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+    let turn = TURN.lock().await;
+    run_blocking(move || {
+        // The thread keeps the turn, because it goes on if its request is cancelled.
+        let _turn = turn;
+        search()
+    })
+    .await
+}
+
 /// Where the facts come from.
 #[derive(Clone, Debug)]
 pub(crate) struct Facts {
@@ -70,7 +85,7 @@ impl Facts {
 
     /// The first records that match a filter, as JSON. The search runs on another thread too.
     pub(crate) async fn answer_search(self, filter: String) -> Result<String, BlockingError> {
-        run_blocking(move || json_text(&self.search(&filter))).await
+        search_in_turn(move || json_text(&self.search(&filter))).await
     }
 
     pub(crate) fn search(&self, filter: &str) -> FoundRecords {

@@ -316,10 +316,8 @@ pub(super) fn name(key: ClientKey, peer: IpAddr) -> ClientName {
 }
 
 fn oversized(oversized: &Oversized) -> OversizedReport {
-    let mut message = message(&oversized.message);
-    message.is_repeated &= oversized.ids.len() <= 1;
     OversizedReport {
-        message,
+        message: message(&oversized.message),
         dry_run: oversized.verdict == VerdictKind::WouldDeny,
         several_clients: oversized.has_several_clients,
         ids: Vec::from_iter(oversized.ids.iter().cloned().map(|it| IdsReport {

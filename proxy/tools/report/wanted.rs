@@ -60,11 +60,10 @@ impl Wanted {
     /// How well the search matches, given the best match of each text. An empty search matches everything.
     pub(crate) fn judge(&self, best: impl Fn(&str) -> Match) -> Match {
         let of_part = |part: &Part| {
-            let of_words = part.words.iter().map(|word| best(word)).min();
+            let of_words = worst(part.words.iter().map(|word| best(word)));
             best(&part.text).max(of_words.unwrap_or(Match::Missing))
         };
-        let worst = self.parts.iter().map(of_part).min();
-        worst.unwrap_or(Match::Exact)
+        worst(self.parts.iter().map(of_part)).unwrap_or(Match::Exact)
     }
 
     /// How well the search matches something with these terms.
@@ -103,6 +102,17 @@ impl TermList {
         let matches = self.0.iter().map(|term| compare_term(text, term));
         matches.max().unwrap_or(Match::Missing)
     }
+}
+
+/// Stops at the first miss, because a pasted line has many words.
+fn worst(mut matches: impl Iterator<Item = Match>) -> Option<Match> {
+    let mut worst = matches.next()?;
+    while worst != Match::Missing
+        && let Some(next) = matches.next()
+    {
+        worst = worst.min(next);
+    }
+    Some(worst)
 }
 
 /// The details show a selector as a shell's word, and it is copied with its quotation marks.

@@ -5,7 +5,7 @@
 use std::fmt;
 
 use percent_encoding::percent_decode_str;
-use policy::SelectorKind;
+use policy::{AddressSyntax, SelectorKind};
 
 use crate::services::names::is_altered;
 
@@ -20,7 +20,7 @@ pub(super) struct Team {
 /// The names of a client, as the log shows them. A client has none until the broker has accepted it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LoggedNames<'a> {
-    pub(super) is_mqtt: bool,
+    pub(super) syntax: AddressSyntax,
     pub(super) vhost: Option<&'a str>,
     pub(super) group: Option<&'a str>,
     pub(super) user: Option<&'a str>,
@@ -46,6 +46,9 @@ impl Team {
             // Several names can have the same shortened or masked form.
             if name.is_empty() || name.contains(wildcards) || is_altered(name) {
                 return Err(NOT_EXACT);
+            }
+            if kind.parse() == Ok(SelectorKind::Group) && !name.contains('/') {
+                return Err(NO_GROUP);
             }
             if field.replace(name.to_owned()).is_some() {
                 return Err(REPEATED);
@@ -82,25 +85,27 @@ impl fmt::Display for Team {
 }
 
 impl<'a> LoggedNames<'a> {
-    /// The vhost in which RabbitMQ has the client; none if that is unknown.
+    /// The vhost that the client has named; none if that is unknown.
+    ///
+    /// Rules see a client without one in `/`. But RabbitMQ can put it into any vhost by its port or by `default_vhost`,
+    /// and other brokers have no vhosts. So it may belong to any team.
     pub(super) fn broker_vhost(self) -> Option<&'a str> {
-        if !self.is_mqtt {
-            return self.vhost;
-        }
-        match self.user {
+        match (self.syntax, self.user) {
+            (AddressSyntax::Name, _) => self.vhost,
+            (AddressSyntax::Node, _) => self.vhost.filter(|vhost| *vhost != "/"),
             // The broker has checked the user name, but not the server name of TLS.
-            Some(user) if user.contains(':') => self.split_user().map(|(vhost, _)| vhost),
-            // The missing part of the name may have a colon.
-            Some(user) if is_altered(user) => self.vhost,
-            // The broker may not have accepted this client.
-            None if self.client.is_none() => self.vhost,
-            _ => self.vhost.or(Some("/")),
+            (AddressSyntax::Topic, Some(user)) if user.contains(':') => {
+                self.split_user().map(|(vhost, _)| vhost)
+            }
+            (AddressSyntax::Topic, _) => self.vhost,
         }
     }
 
     /// The vhost and the user in an MQTT user name such as `shop:alice`.
     pub(super) fn split_user(self) -> Option<(&'a str, &'a str)> {
-        let user = self.user.filter(|name| self.is_mqtt && !is_altered(name))?;
+        let user = self
+            .user
+            .filter(|name| self.syntax == AddressSyntax::Topic && !is_altered(name))?;
         user.rsplit_once(':')
     }
 }
@@ -108,4 +113,6 @@ impl<'a> LoggedNames<'a> {
 const NO_TEAM: &str =
     "this path names no team; use vhost:, group: or user:, as in /for/vhost:shop/";
 const NOT_EXACT: &str = "a team's path needs whole and exact names, without wildcards";
+const NO_GROUP: &str =
+    "the name of a group begins with its vhost or with *, as in /for/group:*%2Fshop/";
 const REPEATED: &str = "a team's path may have each kind of selector only once";

@@ -18,11 +18,10 @@ use hyper::{Response, StatusCode, Uri};
 
 use self::members::Team;
 use self::view::{TeamRefusals, limits_met};
-use super::live::facts::{Facts, MEMORY_SHORT};
+use super::live::facts::{Facts, MEMORY_SHORT, search_in_turn};
 use super::report::records::MAX_FILTER;
 use super::shared::text::json_text;
 use crate::services::Services;
-use crate::services::blocking::run_blocking;
 use crate::sockets::admin::http::{found, text};
 
 /// The beginning of the path of each team.
@@ -30,7 +29,7 @@ pub(crate) const PREFIX: &str = "/for/";
 
 /// Answers a request for a path that begins with [`PREFIX`].
 pub(crate) async fn respond(uri: Uri, facts: Facts) -> Response<Full<Bytes>> {
-    let answer = run_blocking(move || answer(&uri, &facts.services)).await;
+    let answer = search_in_turn(move || answer(&uri, &facts.services)).await;
     answer.unwrap_or_else(|_| text(StatusCode::SERVICE_UNAVAILABLE, "cannot make the page"))
 }
 

@@ -70,6 +70,7 @@ async fn a_team_has_the_records_with_all_of_its_exact_names() {
         json!({"message_id": "e", "vhost": "/", "user": "shop:eve"}),
         json!({"message_id": "f", "claimed_name": "alice"}),
         json!({"message_id": "g", "protocol": "amqp10", "user": "gina"}),
+        json!({"message_id": "h", "protocol": "amqp10", "vhost": "/", "user": "hans"}),
     ];
     let site = site_with(records.into_iter().rev());
     for (team, expected) in [
@@ -89,13 +90,14 @@ async fn a_team_has_the_records_with_all_of_its_exact_names() {
 }
 
 #[tokio::test]
-async fn an_mqtt_client_is_in_the_vhost_that_rabbitmq_gives_it() {
+async fn an_mqtt_client_is_only_in_a_vhost_that_it_has_named() {
     let records = [
         json!({"address": "a", "user": "shop:alice"}),
         json!({"address": "b", "user": "lab:alice", "vhost": "shop"}),
         json!({"address": "c", "user": "alice", "vhost": "shop"}),
         json!({"address": "d", "user": "alice"}),
         json!({"address": "e", "client": "anonymous"}),
+        json!({"address": "f", "user": "/:frank"}),
         json!({"address": "cut", "user": "shop:long…"}),
         json!({"address": "cut-before-colon", "user": "long…"}),
         json!({"address": "claimed", "claimed_name": "shop:alice"}),
@@ -108,7 +110,7 @@ async fn an_mqtt_client_is_in_the_vhost_that_rabbitmq_gives_it() {
     for (team, expected) in [
         ("vhost:shop", "a c"),
         ("vhost:lab", "b"),
-        ("vhost:%2F", "d e"),
+        ("vhost:%2F", "f"),
         ("vhost:shop,user:alice", "a c"),
         ("user:alice", "c d"),
         ("user:shop:alice", "a"),
@@ -121,7 +123,7 @@ async fn an_mqtt_client_is_in_the_vhost_that_rabbitmq_gives_it() {
 async fn a_path_without_exactly_one_team_is_not_found() {
     let site = site_with([json!({"vhost": "lab", "user": "long…", "message_id": "secret"})]);
     let paths = "/ // //refusals.json /refusals.json /vhost:lab /vhost:/ /vhost:// /vhost:*/ /vhost:%23/ /user:l*/ \
-        /user:long%E2%80%A6/ /user:%FF/ /client:c/ /address:a/ /peer:10.0.0.1/ /lab/ /vhost:lab,/ \
+        /user:long%E2%80%A6/ /user:%FF/ /group:lab/ /client:c/ /address:a/ /peer:10.0.0.1/ /lab/ /vhost:lab,/ \
         /vhost:shop,vhost:lab/ /vhost:shop/../vhost:lab/ /vhost:shop/%2E%2E/vhost:lab/ /vhost:shop/../../live.json \
         /vhost:shop//for/vhost:lab/ /vhost:shop/,vhost:lab/ /vhost:shop/live.json /vhost:shop/refusals.json/";
     for path in paths.split(' ') {

@@ -112,7 +112,11 @@ pub(super) fn limits_met(team: &Team, services: &Services) -> Vec<LimitMet> {
 fn names_of(record: &Record) -> LoggedNames<'_> {
     let context = &record.context;
     LoggedNames {
-        is_mqtt: context.protocol.as_deref() == Some("mqtt"),
+        syntax: match context.protocol.as_deref() {
+            Some("mqtt") => AddressSyntax::Topic,
+            Some("amqp091") => AddressSyntax::Name,
+            _ => AddressSyntax::Node,
+        },
         vhost: context.vhost.as_deref(),
         group: context.group.as_deref(),
         user: context.user.as_deref(),
@@ -122,7 +126,7 @@ fn names_of(record: &Record) -> LoggedNames<'_> {
 
 fn names_in_note<'a>(note: &'a Note, group: Option<&'a str>) -> LoggedNames<'a> {
     LoggedNames {
-        is_mqtt: note.syntax == AddressSyntax::Topic,
+        syntax: note.syntax,
         vhost: note.client.vhost.as_deref(),
         group,
         user: note.client.user.as_deref(),

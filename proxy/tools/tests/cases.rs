@@ -118,7 +118,7 @@ fn a_limit_for_one_of_thousands_of_devices_gets_no_all_clear() {
         &planned(&processes, "--limit user:meter-0550=256"),
         &[PASSES],
     );
-    let all = planned(&processes, "--limit user:meter-*=128");
+    let all = planned(&processes, "--limit user:meter-*=128B");
     assert!(
         all.lines().count() < 20 && all.contains("clients in all"),
         "{all}"

@@ -66,6 +66,7 @@ fn without_an_answer_a_search_covers_the_newest_records_and_says_so() {
 fn messages_with_different_ids_are_not_the_same_message() {
     for (ids, is_repeated) in [(1, true), (16, false)] {
         let site = TestSite::new("");
+        refuse(&site, "earlier", 2_000, 100);
         (0..16).for_each(|number| refuse(&site, &(number % ids).to_string(), 2_000, 100));
         assert_eq!(site.report().oversized[0].message.is_repeated, is_repeated);
     }
@@ -135,6 +136,11 @@ async fn each_view_has_an_outage_with_its_age_and_the_problems_keep_its_trace() 
     let site = TestSite::new("");
     let brokers = &site.node.0.services.brokers;
     brokers.configure("mq:1883".to_owned());
+    // A broker that starts after sizegate has had no outage.
+    brokers.probed("mq:1883", &Err::<(), _>(()));
+    brokers.probed("mq:1883", &Ok::<_, ()>(()));
+    assert!(site.report().problems.is_empty());
+
     for _ in 0..2 {
         brokers.probed("mq:1883", &Err::<(), _>(()));
         advance(Duration::from_secs(6)).await;

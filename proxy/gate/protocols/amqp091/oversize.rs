@@ -190,8 +190,10 @@ impl Connection {
         }
 
         let state = self.channels.get(incoming.channel);
+        // A worker often publishes on another channel than that of its jobs.
         hints.is_part_of_work = excess.is_by_rate()
-            && state.is_some_and(|it| matches!(it.mode, ChannelMode::Tx(_)) || !it.jobs.is_empty());
+            && (state.is_some_and(|it| matches!(it.mode, ChannelMode::Tx(_)))
+                || self.channels.states().any(|it| !it.jobs.is_empty()));
         if let (OnOversize::Reject, Some(state)) = (self.guard.on_oversize(), state) {
             if action == Action::Drop && self.would_raise_return(incoming, state) {
                 hints.missed_answer = Some(MissedAnswer::Omitted);

@@ -2,7 +2,7 @@
 
 use parsers::Parsed;
 use parsers::amqp10::{Edit, Transfer, condition, ends_addresses};
-use policy::{Action, Limit, OnOversize};
+use policy::{Action, Limit, Mode, OnOversize};
 
 use super::Halt;
 use super::answer::RefusalOutcome;
@@ -11,7 +11,7 @@ use super::incoming::{IncomingTransfer, txn_id};
 use super::presettled::{How, RESTORED, Rewrite};
 use super::refuse::{Cause, OwnFrame, OwnOutcome, close, close_for};
 use super::reports::Precision;
-use crate::contract::{Escalation, Meter, Recorder, RefusalReason, Side};
+use crate::contract::{Escalation, Meter, Recorder, RefusalReason, Retry, Side};
 use crate::guard::{Circumstances, Excess, Guard};
 use crate::walk::{LastFrame, Unfinished};
 
@@ -55,13 +55,14 @@ pub(super) struct Delivery {
 }
 
 /// What the sender's refusing rates have made of a delivery, at its first frame.
-#[derive(Debug, Default)]
+#[derive(Clone, Copy, Debug, Default)]
 enum RateVerdict {
     #[default]
     Unjudged,
     /// Its frames are charged as they pass, also if it outgrows the allowance. Refusing it then would cost its link.
     Within,
-    Beyond(Box<Excess>),
+    /// The limit of the delivery then has the rule of that rate.
+    Beyond(Retry),
 }
 
 /// Whether the sender of a delivery has deliveries of the same session to settle.
@@ -115,7 +116,14 @@ impl Delivery {
         let by_size = (guard.limits().zip(self.limit.as_ref()))
             .and_then(|(limits, limit)| Excess::of(limits.weigh(limit, size), size));
         self.rate = match guard.judge_by_rate(by_size, size, size, recorder) {
-            Some(excess) if excess.is_by_rate() => RateVerdict::Beyond(Box::new(excess)),
+            Some(Excess {
+                reason: RefusalReason::Rate(retry),
+                limit,
+                ..
+            }) => {
+                self.limit = Some(limit);
+                RateVerdict::Beyond(retry)
+            }
             _ => RateVerdict::Within,
         };
     }
@@ -133,12 +141,13 @@ impl Delivery {
         }
     }
 
-    /// Its excess, if a rate refuses it.
-    fn refusal_by_rate(&self) -> Option<&Excess> {
-        match &self.rate {
-            RateVerdict::Beyond(excess) if excess.is_denied() => Some(excess),
-            _ => None,
-        }
+    /// Its excess, if it is beyond a rate. A dry run forgets that after its report.
+    fn excess_by_rate(&self, mode: Mode) -> Option<Excess> {
+        let RateVerdict::Beyond(retry) = self.rate else {
+            return None;
+        };
+        let rule = self.limit.as_ref()?.rule.clone();
+        Some(Excess::of_rate(mode, self.size(), rule, retry))
     }
 
     /// Whether it would be over its limit at this size.
@@ -172,8 +181,8 @@ impl Delivery {
 
     /// The reason for its refusal after this frame, if it is over its limit.
     pub(super) fn cause(&self, transfer: &Transfer<'_>) -> Option<Cause> {
-        if let Some(excess) = self.refusal_by_rate() {
-            return Some(Cause::over_rate(excess));
+        if let Some(excess) = self.excess_by_rate(Mode::Enforce) {
+            return Some(Cause::over_rate(&excess));
         }
 
         let precision = match self.announced {
@@ -233,9 +242,9 @@ impl Delivery {
         sender: Side,
         jobs: HeldJobs,
     ) -> Option<(Excess, Action)> {
-        let excess = match &self.rate {
+        let excess = match self.rate {
             _ if self.action.is_some() => return None,
-            RateVerdict::Beyond(excess) => Excess::clone(excess),
+            RateVerdict::Beyond(_) => self.excess_by_rate(guard.settings().policy.mode())?,
             RateVerdict::Unjudged | RateVerdict::Within => Excess {
                 limit: self.exceeded()?.clone(),
                 reason: RefusalReason::Size,
@@ -290,8 +299,8 @@ impl Delivery {
 
     /// The reason for its refusal, after its last frame.
     pub(super) fn final_cause(&self) -> Option<Cause> {
-        if let Some(excess) = self.refusal_by_rate() {
-            return Some(Cause::over_rate(excess));
+        if let Some(excess) = self.excess_by_rate(Mode::Enforce) {
+            return Some(Cause::over_rate(&excess));
         }
         let limit = self.limit.as_ref().filter(|_| self.is_refused)?;
         let size = self.size_so_far();
@@ -330,7 +339,7 @@ impl Delivery {
 
     /// The close for the client, if the delivery is over its limit.
     pub(super) fn close(&self) -> Option<Vec<u8>> {
-        Some(match self.refusal_by_rate() {
+        Some(match self.excess_by_rate(Mode::Enforce) {
             Some(excess) => close(condition::CONNECTION_FORCED, &excess.text(), &[]),
             None => close_for(self.size(), self.exceeded()?),
         })

@@ -136,6 +136,8 @@ impl NotedMessages {
         if let Some(at) = earlier {
             let entry = self.refused.remove(at);
             let earlier = entry.message;
+            let has_same_ids =
+                latest_ids.is_empty() || entry.ids.first().is_some_and(|it| it.ids == *latest_ids);
             ids.extend(entry.ids.into_iter().filter(|it| it.ids != *latest_ids));
             ids.truncate(MAX_IDS);
 
@@ -149,7 +151,7 @@ impl NotedMessages {
 
             refused.messages += earlier.messages;
             refused.size = refused.size.max(earlier.size);
-            if entry.latest_size == latest_size {
+            if entry.latest_size == latest_size && has_same_ids {
                 refused.same_size += earlier.same_size;
             }
         } else if self.refused.len() >= MOST_MESSAGES {

@@ -1,5 +1,8 @@
 //! The tables of what needs attention, of the messages over their limit, and of other problems.
 
+use policy::VerdictKind;
+
+use super::records::known;
 use super::{Listing, Row, Subject, TableScope, Tone};
 use crate::services::traffic::{Outdated, ProblemReport, Recency};
 use crate::tools::report::OversizedReport;
@@ -82,7 +85,14 @@ pub(crate) fn problems<'a>(scope: &TableScope<'a>) -> Listing<'a> {
         .filter
         .rows(&scope.report.problems, &scope.report.search.problems)
         .into_iter();
-    let oversized = kept_oversized(scope).map(|entry| match entry.dry_run {
+    // Only its record has the id of a message.
+    let known = known(scope, &scope.query.filter).filter(|_| !scope.filter.is_empty());
+    let records = known.into_iter().flat_map(|known| known.records);
+    let found = records.map(|record| record.context.verdict == VerdictKind::WouldDeny.as_str());
+    let dry_runs = kept_oversized(scope)
+        .map(|entry| entry.dry_run)
+        .chain(found);
+    let oversized = dry_runs.map(|is_dry_run| match is_dry_run {
         true => "messages over their limit",
         false => "messages refused",
     });
