@@ -44,8 +44,8 @@ pub(super) struct Delivery {
     action: Option<Action>,
     /// The change to make to it.
     change: Option<Box<Rewrite>>,
-    /// Payload bytes that this change removes.
-    shortening: u64,
+    /// Payload bytes that this change removes from one frame.
+    shortening: u32,
     /// The sections before the body, which a receive limit ignores.
     envelope: u16,
     /// Whether its frames are dropped.
@@ -94,7 +94,7 @@ impl Delivery {
     /// Sets the change to make. Bytes that the change removes are not counted.
     pub(super) fn set_change(&mut self, change: Option<Box<Rewrite>>) {
         let edit = change.as_ref().and_then(|it| it.edit.as_ref());
-        self.shortening = edit.map_or(0, Edit::growth).min(0).unsigned_abs() as u64;
+        self.shortening = edit.map_or(0, Edit::growth).min(0).unsigned_abs() as u32;
         // They are an annotation, which must not be left out twice.
         self.envelope = self.envelope.saturating_sub(self.shortening as u16);
         self.change = change;
@@ -176,7 +176,7 @@ impl Delivery {
     pub(super) fn size(&self) -> u64 {
         self.bytes
             .max(self.announced.size())
-            .saturating_sub(self.shortening)
+            .saturating_sub(self.shortening.into())
     }
 
     /// The reason for its refusal after this frame, if it is over its limit.
@@ -195,7 +195,7 @@ impl Delivery {
 
     /// The received size. After the last frame, this is the size of the message.
     pub(super) fn size_so_far(&self) -> u64 {
-        self.bytes.saturating_sub(self.shortening)
+        self.bytes.saturating_sub(self.shortening.into())
     }
 
     /// Reads a later frame. If that may bring another address, the first one no longer raises the limit.
