@@ -50,6 +50,7 @@ fn a_rule_lifts_only_the_limits_of_the_names_that_it_matches() {
         ("user:alice", "lab:alice", false),
         // The broker may split this one, and its vhost has a limit.
         ("vhost:/", "shop:alice", false),
+        ("user:shop:*", "shop:alice", false),
     ] {
         let rule = format!("--on-oversize-for={rule}=warn");
         let node =

@@ -62,6 +62,7 @@ async fn a_delayed_neighbour_costs_a_refusing_client_no_message() {
     backup.send(200).await;
     for _ in 0..8 {
         sleep(SECOND).await;
-        sensor.publish().await;
+        let arrived = tokio::time::timeout(SECOND, sensor.publish()).await;
+        assert!(arrived.is_ok(), "a reading was refused");
     }
 }
