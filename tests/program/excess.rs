@@ -37,6 +37,12 @@ fn expect_message(protocol: &str, broker: &mut Peer, size: usize) {
     }
 }
 
+/// Opens channel 2, which has no confirms.
+fn open_plain_channel(client: &mut Peer, broker: &mut Peer) {
+    pass(client, broker, &amqp091::channel_open(2), "open");
+    pass(broker, client, &amqp091::channel_open_ok(2), "open-ok");
+}
+
 /// Passes a message. An MQTT broker acknowledges it, because sizegate's answers keep their order.
 fn pass_message(protocol: &str, client: &mut Peer, broker: &mut Peer, bytes: &[u8]) {
     pass(client, broker, bytes, "a message within the rate");
@@ -182,13 +188,7 @@ fn a_dry_run_forwards_the_messages_and_reports_those_that_it_would_refuse() {
 fn a_returned_message_has_the_text_and_is_not_forwarded_without_its_body() {
     let (node, reload) = with_file("--rate 1msg/1h\n--on-excess refuse", &[]);
     let (mut client, mut broker) = node.greeted("amqp091");
-    pass(&mut client, &mut broker, &amqp091::channel_open(2), "open");
-    pass(
-        &mut broker,
-        &mut client,
-        &amqp091::channel_open_ok(2),
-        "open-ok",
-    );
+    open_plain_channel(&mut client, &mut broker);
     let message = amqp091::Message::on(2, 10);
     pass(&mut client, &mut broker, &message.published(), "the burst");
     client.send(message.published());
@@ -214,13 +214,7 @@ fn a_returned_message_has_the_text_and_is_not_forwarded_without_its_body() {
 fn a_worker_is_delayed_after_one_refusal_also_on_another_channel() {
     let node = Conversation::start(&["--rate=1msg/1h", "--on-excess=refuse"]);
     let (mut client, mut broker) = node.greeted("amqp091");
-    pass(&mut client, &mut broker, &amqp091::channel_open(2), "open");
-    pass(
-        &mut broker,
-        &mut client,
-        &amqp091::channel_open_ok(2),
-        "open-ok",
-    );
+    open_plain_channel(&mut client, &mut broker);
     pass(&mut client, &mut broker, &amqp091::get(2, false), "get");
     pass(
         &mut broker,

@@ -92,10 +92,10 @@ impl From<OnOversize> for ClientAction {
 /// What happens to a message beyond its sender's rate (`--on-excess`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum OnExcess {
-    /// It waits until the rate has room for it.
+    /// The message waits until the rate has room.
     #[default]
     Delay,
-    /// It is refused at once, like a message over its size limit.
+    /// The message is refused at once, like one over its size limit.
     Refuse,
 }
 

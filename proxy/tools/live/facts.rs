@@ -21,6 +21,21 @@ use crate::tools::shared::state_caveats;
 use crate::tools::shared::text::json_text;
 use crate::tools::snapshot;
 
+/// The key of a search in the query of a URL.
+pub(crate) const FILTER: &str = "filter";
+
+/// The search in a URL, as far as it is read; empty without one.
+pub(crate) fn filter_in(uri: &hyper::Uri) -> String {
+    let mut query = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
+    let (_, filter) = query.find(|(key, _)| key == FILTER).unwrap_or_default();
+    within_ceiling(&filter).to_owned()
+}
+
+fn within_ceiling(filter: &str) -> &str {
+    let (start, _) = filter.split_at(filter.floor_char_boundary(MAX_FILTER));
+    start
+}
+
 /// Searches the records on another thread, after all earlier searches. Many at once would take the memory and the
 /// processors of the clients.
 pub(crate) async fn search_in_turn<T: Send + 'static>(
@@ -29,7 +44,7 @@ pub(crate) async fn search_in_turn<T: Send + 'static>(
     static TURN: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
     let turn = TURN.lock().await;
     run_blocking(move || {
-        // The thread keeps the turn, because it goes on if its request is cancelled.
+        // The thread holds the lock, because a cancelled request does not stop its search.
         let _turn = turn;
         search()
     })
@@ -89,7 +104,7 @@ impl Facts {
     }
 
     pub(crate) fn search(&self, filter: &str) -> FoundRecords {
-        let (filter, _) = filter.split_at(filter.floor_char_boundary(MAX_FILTER));
+        let filter = within_ceiling(filter);
         FoundRecords::search(&self.services.refusals.records().list(), filter, MAX_FOUND)
     }
 

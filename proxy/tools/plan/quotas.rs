@@ -26,17 +26,20 @@ pub(super) fn doubts(change: &PlannedChange, observed: &[&Observed]) -> Vec<Stri
     }
 
     let joined = joined_rules(change, observed);
+    let mut modes = then.spec.on_excess.iter().map(|rule| rule.value);
+    let refuses = modes.any(|mode| mode == OnExcess::Refuse);
+    let may_begin_to_refuse = refuses && may_change_modes(change);
     let is_doubtful = |quota: &&Quota| {
         let old = old.get(&(quota.kind, quota.rule.selectors()));
         let is_rate = quota.kind != QuotaKind::Connections;
-        is_rate && may_begin_to_refuse(change)
+        is_rate && may_begin_to_refuse
             || joined.contains(&*quota.rule)
             || old.is_none_or(|old| !permits_as_much(quota, old))
     };
     let limiting = then.quotas().filter(|quota| quota.amount > 0);
     let mut exceeding = exceeding_clients(then.judge.policy(), observed);
     Vec::from_iter(limiting.filter(is_doubtful).map(|quota| {
-        let effect = match (quota.kind, has_refusing_rule(change)) {
+        let effect = match (quota.kind, refuses) {
             (QuotaKind::Connections, _) | (_, false) => "delay or hold clients",
             (_, true) => "refuse or delay messages",
         };
@@ -55,18 +58,13 @@ pub(super) fn doubts(change: &PlannedChange, observed: &[&Observed]) -> Vec<Stri
     }))
 }
 
-fn has_refusing_rule(change: &PlannedChange) -> bool {
-    let mut rules = change.then.spec.on_excess.iter();
-    rules.any(|rule| rule.value == OnExcess::Refuse)
-}
-
-/// Whether messages that are delayed today may be refused.
-fn may_begin_to_refuse(change: &PlannedChange) -> bool {
+/// Whether a client may get another mode of `--on-excess`.
+fn may_change_modes(change: &PlannedChange) -> bool {
     let [now, then] = [&change.now, &change.then].map(|limits| {
         let flags = &limits.line.flags;
         (&flags.on_excess, &flags.group)
     });
-    now != then && has_refusing_rule(change)
+    now != then
 }
 
 /// For each rate, the names of the clients that have sent more, each with the evidence.

@@ -8,10 +8,11 @@ use hyper::header::HeaderValue;
 use maud::{DOCTYPE, Html, html};
 use policy::Direction;
 
+use super::RECORDS_FILE;
 use super::explanation::{exact_size, explain};
 use super::view::{LimitMet, SeenMessage, TeamRefusals};
-use super::{FILTER, RECORDS_FILE};
 use crate::services::telemetry::{Record, Timestamp};
+use crate::tools::live::facts::FILTER;
 use crate::tools::report::records::to_the_second;
 use crate::tools::shared::text::printable;
 

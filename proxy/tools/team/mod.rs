@@ -18,8 +18,7 @@ use hyper::{Response, StatusCode, Uri};
 
 use self::members::Team;
 use self::view::{TeamRefusals, limits_met};
-use super::live::facts::{Facts, MEMORY_SHORT, search_in_turn};
-use super::report::records::MAX_FILTER;
+use super::live::facts::{Facts, MEMORY_SHORT, filter_in, search_in_turn};
 use super::shared::text::json_text;
 use crate::services::Services;
 use crate::sockets::admin::http::{found, text};
@@ -49,9 +48,7 @@ fn answer(uri: &Uri, services: &Services) -> Response<Full<Bytes>> {
         return text(StatusCode::SERVICE_UNAVAILABLE, MEMORY_SHORT);
     }
 
-    let mut query = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
-    let filter = query.find(|(key, _)| key == FILTER).unwrap_or_default().1;
-    let (filter, _) = filter.split_at(filter.floor_char_boundary(MAX_FILTER));
+    let filter = filter_in(uri);
     let refusals = TeamRefusals::find(&team, records.list(), filter.trim());
     if file == RECORDS_FILE {
         return found("application/json", json_text(&refusals));
@@ -65,6 +62,4 @@ fn answer(uri: &Uri, services: &Services) -> Response<Full<Bytes>> {
 }
 
 const RECORDS_FILE: &str = "refusals.json";
-/// The key of the search in the query.
-const FILTER: &str = "filter";
 const WRONG_PATH: &str = "not found; a team's path ends with a slash, as in /for/vhost:shop/, and a slash in a name is written as %2F";

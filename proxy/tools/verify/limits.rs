@@ -19,22 +19,14 @@ pub(super) fn checks(policy: &Arc<Policy>, classes: &[SizeClass]) -> Vec<Check> 
 
     let enforced = enforcement(policy, &default, &rules);
     match general_exemption(policy, classes).filter(|_| enforced.status != Status::Fail) {
-        Some(rule) if policy.warning_rules().any(|it| *it == rule) => {
-            vec![CheckTopic::Limits.fail(
-                format!(
-                    "{} lifts the limit for everybody",
-                    without_signatures(&rule)
-                ),
-                "Remove that rule, or narrow it to the clients that are trying a limit.",
-            )]
+        Some(rule) => {
+            let advice = match policy.warning_rules().any(|it| *it == rule) {
+                true => "Remove that rule, or narrow it to the clients that are trying a limit.",
+                false => "Give that rule a size, or narrow it to the clients that need it.",
+            };
+            let rule = without_signatures(&rule);
+            vec![CheckTopic::Limits.fail(format!("{rule} lifts the limit for everybody"), advice)]
         }
-        Some(rule) => vec![CheckTopic::Limits.fail(
-            format!(
-                "{} lifts the limit for everybody",
-                without_signatures(&rule)
-            ),
-            "Give that rule a size, or narrow it to the clients that need it.",
-        )],
         None => [enforced]
             .into_iter()
             .chain(exemptions(rules))

@@ -20,7 +20,7 @@ use hyper::{Method, Request, Response, StatusCode};
 use tokio::net::TcpListener;
 
 use crate::sockets::admin::http::{self, found, method_not_allowed, text};
-use crate::tools::live::facts::{Facts, LiveQuestion};
+use crate::tools::live::facts::{Facts, LiveQuestion, filter_in};
 use crate::tools::report::collect::Suggestion;
 use crate::tools::team;
 
@@ -65,15 +65,10 @@ async fn respond<B>(request: &Request<B>, facts: Facts) -> Response<Full<Bytes>>
                 Err(_) => text(StatusCode::SERVICE_UNAVAILABLE, "cannot make the report"),
             }
         }
-        "/records.json" => {
-            let query = request.uri().query().unwrap_or_default();
-            let filter = form_urlencoded::parse(query.as_bytes()).find(|(key, _)| key == "filter");
-            let filter = filter.map(|(_, text)| text.into_owned());
-            match facts.answer_search(filter.unwrap_or_default()).await {
-                Ok(json) => found("application/json", json),
-                Err(_) => text(StatusCode::SERVICE_UNAVAILABLE, "cannot search the records"),
-            }
-        }
+        "/records.json" => match facts.answer_search(filter_in(request.uri())).await {
+            Ok(json) => found("application/json", json),
+            Err(_) => text(StatusCode::SERVICE_UNAVAILABLE, "cannot search the records"),
+        },
         path if path.starts_with(team::PREFIX) => team::respond(request.uri().clone(), facts).await,
         _ => text(StatusCode::NOT_FOUND, "not found"),
     }
