@@ -10,6 +10,7 @@ use crate::sockets::listen::{
     self, ClosablePort, Families, ListenerSettings, PortSharing, PortState, Redirect,
 };
 use crate::sockets::upstream::{OwnConnections, Route, Sources};
+use crate::transport::canonical;
 
 /// The ports for clients.
 pub(crate) struct ClientPorts {
@@ -63,7 +64,7 @@ impl ClientPorts {
 
         let outgoing = Arc::new(OwnConnections::default());
         for (listener, bound) in listeners.iter().zip(bound) {
-            let route = Arc::new(route(flags, listener, &ports, &outgoing));
+            let route = Arc::new(route(flags, listener, bound.address, &ports, &outgoing));
             for (thread, (socket, port)) in ports.threads.iter_mut().zip(bound.sockets) {
                 thread.push(ListeningSocket {
                     socket,
@@ -114,6 +115,7 @@ impl BoundPort {
 fn route(
     flags: &Flags,
     listener: &ListenerConfig,
+    address: SocketAddr,
     ports: &ClientPorts,
     outgoing: &Arc<OwnConnections>,
 ) -> Route {
@@ -124,6 +126,7 @@ fn route(
     Route {
         has_remote_clients: is_exposed && !flags.all_clients_local,
         incoming: ListenerSettings {
+            address: Some(canonical(address)).filter(|it| !it.ip().is_unspecified()),
             proxies: listener.proxies.clone(),
             redirect: is_original.then(|| Redirect {
                 listeners: ports.listen.clone(),

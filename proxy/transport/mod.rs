@@ -28,7 +28,9 @@ pub(crate) use host_address::{HostAddress, host_addresses};
 pub(crate) use records::Records;
 pub(crate) use socket::{LoopbackEnds, Socket, SocketOption, TcpStatus};
 pub(crate) use system::can_choose_first_buffer;
-pub(crate) use system::{IS_LINUX, bind_without_port, is_gvisor, use_all_local_ports};
+pub(crate) use system::{
+    IS_LINUX, bind_without_port, is_gvisor, stream_socket, use_all_local_ports,
+};
 pub(crate) use tcp::tune;
 pub(crate) use tcp::{BrokerSizes, FirstWindow};
 pub(crate) use tls::ClientTls;

@@ -7,7 +7,7 @@ mod calls {
     use std::cell::RefCell;
     use std::io;
     use std::mem::MaybeUninit;
-    use std::net::IpAddr;
+    use std::net::{IpAddr, SocketAddr};
     use std::sync::LazyLock;
     use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
     use std::time::Duration;
@@ -15,8 +15,8 @@ mod calls {
     use nix::sys::socket::sockopt::IpBindAddressNoPort;
     use nix::sys::socket::{getsockopt, setsockopt};
     use rustix::event::PollFlags;
-    use socket2::SockRef;
-    use tokio::net::{TcpSocket, TcpStream};
+    use socket2::{Domain, SockRef, Socket, Type};
+    use tokio::net::TcpStream;
 
     use self::names::{
         BufferLock, LocalPortRange, LongTcpInfo, ReceiveLowMark, TcpInfo, WindowClamp,
@@ -35,6 +35,11 @@ mod calls {
         *IS_GVISOR
     }
 
+    /// A TCP socket that does not block.
+    pub(crate) fn stream_socket(domain: Domain) -> io::Result<Socket> {
+        Socket::new(domain, Type::STREAM.nonblocking(), None)
+    }
+
     pub(crate) fn limit_unsent(socket: &TcpStream, bytes: usize) -> io::Result<()> {
         SockRef::from(socket).set_tcp_notsent_lowat(i32::try_from(bytes).unwrap_or(i32::MAX) as u32)
     }
@@ -49,16 +54,16 @@ mod calls {
     }
 
     /// Sets the source address. The port is left to `connect`, because a bound port serves no other destination.
-    pub(crate) fn bind_without_port(socket: &TcpSocket, ip: IpAddr) -> io::Result<()> {
+    pub(crate) fn bind_without_port(socket: &Socket, ip: IpAddr) -> io::Result<()> {
         let _ = setsockopt(socket, IpBindAddressNoPort, &true);
-        socket.bind((ip, 0).into())
+        socket.bind(&SocketAddr::new(ip, 0).into())
     }
 
     /// Lets `connect` choose among even and odd ports alike. Otherwise Linux tries all even ones first, which takes
     /// milliseconds once they are taken. The system's range still applies. Before Linux 6.8, this has no effect.
-    pub(crate) fn use_all_local_ports(socket: &SockRef<'_>) {
+    pub(crate) fn use_all_local_ports(socket: &Socket) {
         let (lowest, highest) = (1, u32::from(u16::MAX));
-        let _ = setsockopt(&**socket, LocalPortRange, &(highest << 16 | lowest));
+        let _ = setsockopt(socket, LocalPortRange, &(highest << 16 | lowest));
     }
 
     /// Whether [`begin_with_receive_size`] has an effect.
@@ -262,7 +267,7 @@ mod calls {
     }
 
     static CAN_UNLOCK: LazyLock<bool> = LazyLock::new(|| {
-        let socket = socket2::Socket::new(socket2::Domain::UNIX, socket2::Type::STREAM, None);
+        let socket = Socket::new(Domain::UNIX, Type::STREAM, None);
         socket.is_ok_and(|socket| {
             let answer = catch_expected_panic(|| getsockopt(&socket, BufferLock));
             matches!(answer, Some(Ok(_)))
@@ -270,7 +275,7 @@ mod calls {
     });
 
     static RMEM_MAX: LazyLock<usize> = LazyLock::new(|| {
-        let socket = socket2::Socket::new(socket2::Domain::UNIX, socket2::Type::STREAM, None);
+        let socket = Socket::new(Domain::UNIX, Type::STREAM, None);
         let largest =
             socket.and_then(|it| it.set_recv_buffer_size(1 << 29).and(it.recv_buffer_size()));
         largest.map_or(0, |size| size / 2)
@@ -308,9 +313,10 @@ mod calls {
 #[cfg(not(all(target_os = "linux", not(portable))))]
 mod calls {
     use std::io::{self, ErrorKind};
+    use std::net::{IpAddr, SocketAddr};
 
     use rustix::event::PollFlags;
-    use socket2::SockRef;
+    use socket2::{Domain, SockRef, Socket, Type};
     use tokio::net::TcpStream;
 
     pub(crate) use self::{
@@ -344,14 +350,17 @@ mod calls {
 
     pub(crate) fn begin_with_receive_size(_: &SockRef<'_>, _: usize) {}
 
-    pub(crate) fn bind_without_port(
-        socket: &tokio::net::TcpSocket,
-        ip: std::net::IpAddr,
-    ) -> io::Result<()> {
-        socket.bind((ip, 0).into())
+    pub(crate) fn stream_socket(domain: Domain) -> io::Result<Socket> {
+        let socket = Socket::new(domain, Type::STREAM, None)?;
+        socket.set_nonblocking(true)?;
+        Ok(socket)
     }
 
-    pub(crate) fn use_all_local_ports(_: &SockRef<'_>) {}
+    pub(crate) fn bind_without_port(socket: &Socket, ip: IpAddr) -> io::Result<()> {
+        socket.bind(&SocketAddr::new(ip, 0).into())
+    }
+
+    pub(crate) fn use_all_local_ports(_: &Socket) {}
 
     pub(crate) fn can_choose_first_buffer() -> bool {
         false

@@ -9,9 +9,10 @@ use std::time::Duration;
 
 use gate::Reason;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::Errno;
 use socket2::SockRef;
 use tokio::io::{Interest, ReadBuf};
-use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::net::{TcpListener, TcpStream};
 
 use super::pipes::SplicePipe;
 use super::{LoopbackEnds, Records, Socket, SocketOption, SocketStream, TcpStatus, system};
@@ -199,7 +200,7 @@ fn is_on_this_host(socket: &TcpStream) -> bool {
 /// The events that a socket has now, errors included.
 fn events(socket: &TcpStream, wanted: PollFlags) -> PollFlags {
     let mut sockets = [PollFd::new(socket, wanted)];
-    while poll(&mut sockets, Some(&Timespec::default())) == Err(rustix::io::Errno::INTR) {}
+    while poll(&mut sockets, Some(&Timespec::default())) == Err(Errno::INTR) {}
     let [socket] = sockets;
     socket.revents()
 }
@@ -239,20 +240,35 @@ impl BrokerSizes {
         }
     }
 
+    /// Connects a socket that does not block.
     pub(crate) async fn connect(
         self,
-        socket: TcpSocket,
+        socket: socket2::Socket,
         broker: SocketAddr,
     ) -> io::Result<TcpStream> {
         if let Some(segment) = self.segment {
-            let _ = SockRef::from(&socket).set_tcp_mss(segment);
+            let _ = socket.set_tcp_mss(segment);
         }
-        let Some(size) = self.buffer else {
-            return socket.connect(broker).await;
-        };
-        system::begin_with_receive_size(&(&socket).into(), size);
-        let connected = socket.connect(broker).await;
-        connected.inspect(system::keep_receive_size)
+        if let Some(size) = self.buffer {
+            system::begin_with_receive_size(&(&socket).into(), size);
+        }
+
+        if let Err(error) = socket.connect(&broker.into())
+            && Errno::from_io_error(&error) != Some(Errno::INPROGRESS)
+        {
+            return Err(error);
+        }
+        let stream = TcpStream::from_std(socket.into())?;
+        // The event tells whether the attempt has failed. tokio's own `connect` also asks each healthy socket.
+        if stream.ready(Interest::WRITABLE).await?.is_write_closed() {
+            let error = stream.take_error()?;
+            return Err(error.unwrap_or(ErrorKind::ConnectionReset.into()));
+        }
+
+        if self.buffer.is_some() {
+            system::keep_receive_size(&stream);
+        }
+        Ok(stream)
     }
 }
 

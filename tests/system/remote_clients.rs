@@ -256,3 +256,25 @@ fn listeners_for_both_families_share_a_port() {
         }
     });
 }
+
+#[test]
+fn a_dial_recognizes_its_own_socket_also_after_the_range_of_ports_has_changed() {
+    isolated(|| {
+        let flags = ["--connect-timeout=200ms", "--on-broker-down=wait"];
+        let sidecar = Sidecar::start((LOCALHOST, 2_000).into(), &flags);
+        let clients = [(); 2].map(|()| Peer::connect(sidecar.listen()));
+        run("echo 2000 2001 >/proc/sys/net/ipv4/ip_local_port_range");
+
+        // As in any wide range, some dials are refused before one gets the broker's port.
+        for (number, (mut client, reserved)) in (1..).zip(clients.into_iter().zip([2_000, 2_001])) {
+            run(&format!(
+                "echo {reserved} >/proc/sys/net/ipv4/ip_local_reserved_ports"
+            ));
+            client.send(login(None));
+            client.expect_eof("neither an answer nor an echo");
+            drop(client);
+            let line = sidecar.nth_line("connection closed", number);
+            assert_eq!(field(&line, "reason"), "upstream-unreachable");
+        }
+    });
+}

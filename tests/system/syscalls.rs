@@ -3,13 +3,16 @@
 //! The program runs twice, the second time with more messages. The difference is the cost of these
 //! messages, without start, handshake and shutdown.
 
+use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::process::Command;
 
 use crate::support::From::{self, Broker, Client};
 use crate::support::large_frames::{FRAME_MAX, greeted, large};
-use crate::support::mqtt::{Version, sized_publish};
+use crate::support::mqtt::{Connect, Version, sized_publish};
+use crate::support::network::{BROKER, isolated};
 use crate::support::{
-    Conversation, FakeBroker, PROTOCOLS, Sidecar, amqp091, pass, program, python, wait_for,
+    Conversation, FakeBroker, PROTOCOLS, Peer, Sidecar, amqp091, pass, program, python, wait_for,
 };
 
 #[test]
@@ -63,27 +66,85 @@ fn the_first_large_upload_of_a_connection_gets_large_batches_at_once() {
 }
 
 #[test]
-fn a_connection_takes_few_system_calls() {
-    // Without waits, log lines and the checks of a debug build. One read may come before the CONNECT.
-    let [few, many] = [10, 210].map(|count| {
-        total(&trace(
-            &["-c", "--trace=!epoll_wait,epoll_pwait,write,futex,fcntl"],
-            |conversation| {
-                for _ in 0..count {
-                    let (mut client, mut broker) = conversation.client(Version::V5, "c");
-                    client.end();
-                    broker.expect_eof("the end of the client");
-                    broker.end();
-                    client.expect_eof("the end of the broker");
-                }
-            },
-        ))
-    });
-    let each = (many - few) / 200.0;
-    assert!(
-        (18.0..=28.2).contains(&each),
-        "{each:.3} calls for a connection"
+fn a_connection_asks_the_kernel_only_for_what_it_needs() {
+    let loopback = IpAddr::from([127, 0, 0, 1]);
+    let everywhere = IpAddr::from([0, 0, 0, 0]);
+    // A listener on all addresses asks which one was dialled. A remote client also needs its source address.
+    for (listener, dialled, further) in [
+        (loopback, loopback, &[][..]),
+        (everywhere, loopback, &["getsockname"]),
+        (everywhere, BROKER, &["getsockname", "setsockopt", "bind"]),
+    ] {
+        let mut expected = BTreeMap::from([
+            ("accept4", 2),
+            ("close", 2),
+            ("connect", 1),
+            ("epoll_ctl", 4),
+            ("getsockopt", 1),
+            ("sendto", 2),
+            ("setsockopt", 4),
+            ("shutdown", 1),
+            ("socket", 1),
+        ]);
+        for call in further {
+            *expected.entry(call).or_default() += 1;
+        }
+
+        isolated(|| {
+            let [few, many] = [10, 110].map(|count| connection_calls(listener, dialled, count));
+            let each = many.iter().map(|(call, count)| {
+                let more = count.saturating_sub(few.get(call).copied().unwrap_or(0));
+                (call.as_str(), (more + 50) / 100)
+            });
+            let each = BTreeMap::from_iter(each.filter(|(_, count)| *count > 0));
+            assert_eq!(each, expected, "{dialled} at {listener}");
+        });
+    }
+}
+
+/// How often so many short connections make each call. The number of waits and reads depends on timing, and the other
+/// calls that are left out belong to the log, the allocator, and the checks of a debug build.
+fn connection_calls(listener: IpAddr, dialled: IpAddr, count: u32) -> BTreeMap<String, u32> {
+    let set_range = |range| std::fs::write("/proc/sys/net/ipv4/ip_local_port_range", range);
+    // Like the usual ports of brokers, this one is not ephemeral for sizegate.
+    set_range("20000 20099").unwrap();
+    let broker = FakeBroker::start();
+    set_range("32768 60999").unwrap();
+
+    let omitted = "--trace=!epoll_wait,epoll_pwait,recvfrom,write,futex,fcntl,%memory";
+    let listen = format!("{listener}:0");
+    let summary = trace_before(
+        broker,
+        &["-c", omitted],
+        &["--listen", &listen],
+        |conversation| {
+            for _ in 0..count {
+                let mut client =
+                    Peer::connect((dialled, conversation.sidecar.listen().port()).into());
+                let login = Connect::new(Version::V5, "c").with_keep_alive(60);
+                client.send(&login);
+                let mut broker = conversation.broker.accept();
+                broker.expect(&login, "the CONNECT");
+                pass(
+                    &mut broker,
+                    &mut client,
+                    Version::V5.connack(),
+                    "the CONNACK",
+                );
+                client.end();
+                broker.expect_eof("the end of the client");
+                broker.end();
+                client.expect_eof("the end of the broker");
+            }
+        },
     );
+
+    // A row is `1.25  0.000100  2  40  4 accept4`, and may lack its errors.
+    let rows = summary.lines().filter_map(|line| {
+        let cells = Vec::from_iter(line.split_whitespace());
+        Some((cells.last()?.to_string(), cells.get(3)?.parse().ok()?))
+    });
+    rows.filter(|(call, _)| call != "total").collect()
 }
 
 #[test]
@@ -338,13 +399,21 @@ fn trace(words: &[&str], play: impl FnOnce(&Conversation)) -> String {
 }
 
 fn trace_with_flags(words: &[&str], more: &[&str], play: impl FnOnce(&Conversation)) -> String {
+    trace_before(FakeBroker::start(), words, more, play)
+}
+
+fn trace_before(
+    broker: FakeBroker,
+    words: &[&str],
+    more: &[&str],
+    play: impl FnOnce(&Conversation),
+) -> String {
     let folder = tempfile::tempdir().unwrap();
     let summary = folder.path().join("summary");
     let mut strace = Command::new("strace");
     // The tracer is a grandchild, so signals reach sizegate.
     strace.args(["-D", "-f", "-o", summary.to_str().unwrap()]);
     strace.args(words).arg(program().get_program());
-    let broker = FakeBroker::start();
     let upstream = broker.address.to_string();
     // The checks of the broker's port would count as calls for the messages.
     let flags = ["--upstream", &upstream, "--on-broker-down", "wait"];

@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::relay::Relay;
 use crate::sockets::upstream::{ConnectError, UpstreamEntry};
-use crate::transport::{self};
+use crate::transport::{self, LoopbackEnds};
 
 /// The way to a client's broker.
 pub(in crate::relay) enum Dial<'a, B> {
@@ -35,6 +35,8 @@ pub(super) type DialFuture<'a, B> =
 pub(in crate::relay) struct BrokerConnection<B> {
     pub(in crate::relay) broker: B,
     pub(in crate::relay) entry: Option<Box<UpstreamEntry>>,
+    /// None if only the socket can tell.
+    pub(in crate::relay) ends: Option<LoopbackEnds>,
 }
 
 /// Dials the broker until it answers or `--connect-timeout` expires. The client waits: most broker

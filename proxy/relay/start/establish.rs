@@ -124,9 +124,15 @@ async fn connect<S: Socket>(
 /// Sets the broker connection, unless the gate refuses the login because of the addresses that the broker sees.
 fn attach<S: Socket>(
     parts: &mut ConnectionParts<S>,
-    BrokerConnection { broker, entry }: BrokerConnection<S>,
+    BrokerConnection {
+        broker,
+        entry,
+        ends,
+    }: BrokerConnection<S>,
 ) {
-    let view = parts.record.broker_view(|| broker.loopback_ends());
+    let view = parts
+        .record
+        .broker_view(|| ends.unwrap_or_else(|| broker.loopback_ends()));
     if view.is_some_and(|view| !parts.gate.admits_at(view)) {
         return parts.directions.withdraw_all();
     }

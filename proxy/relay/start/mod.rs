@@ -145,9 +145,11 @@ pub(super) async fn start_client(
             let attempt = || upstream::connect(&route, &origin, &tls, sizes, is_kept_remote);
             let timeout = || route.timeout_error();
             let connected = dial_again(&context, &dialled.broker, waited, attempt, timeout).await?;
-            let broker = connected.stream;
-            let entry = connected.entry;
-            Ok(BrokerConnection { broker, entry })
+            Ok(BrokerConnection {
+                broker: connected.stream,
+                entry: connected.entry,
+                ends: connected.ends,
+            })
         });
         match for_broker {
             Some(ticket) => Box::pin(ticket.run(dial)),

@@ -26,6 +26,8 @@ use crate::transport::{ClientOrigin, ClientTls, HandshakeError, Hop, SocketStrea
 /// What a listener requires before the client's protocol begins.
 #[derive(Debug, Default)]
 pub(crate) struct ListenerSettings {
+    /// The address to which each client has connected; none if the listener has all addresses of the host.
+    pub address: Option<SocketAddr>,
     /// Clients from these networks must send a PROXY header.
     pub proxies: Vec<IpNet>,
     /// Finds the original destination of redirected clients; none without `--original-destination`.
@@ -153,10 +155,11 @@ async fn origin(
     negotiation: &mut Negotiation<'_>,
 ) -> Result<ClientOrigin, Rejection> {
     let peer = negotiation.peer;
-    let destination = match &listener_settings.redirect {
-        Some(redirect) => redirect.destination(client)?,
-        None if negotiation.needs_destination => canonical(client.local_addr()?),
-        None => (Ipv4Addr::UNSPECIFIED, 0).into(),
+    let destination = match (&listener_settings.redirect, listener_settings.address) {
+        (Some(redirect), _) => redirect.destination(client)?,
+        (None, Some(address)) => address,
+        (None, None) if negotiation.needs_destination => canonical(client.local_addr()?),
+        (None, None) => (Ipv4Addr::UNSPECIFIED, 0).into(),
     };
     let mut origin = ClientOrigin {
         peer,

@@ -42,7 +42,8 @@ use crate::settings::cli::Upstream;
 use crate::settings::config::{Destination, UpstreamTls};
 use crate::sockets::listen::ListenerSettings;
 use crate::transport::{
-    BrokerSizes, ClientOrigin, ClientTls, HandshakeError, Hop, SocketStream, canonical,
+    BrokerSizes, ClientOrigin, ClientTls, HandshakeError, Hop, LoopbackEnds, SocketStream,
+    canonical,
 };
 
 /// How the clients of a listener are connected to their broker.
@@ -106,6 +107,8 @@ pub(crate) struct Connected {
     pub stream: SocketStream,
     /// Drop it before the stream. Most connections have none.
     pub entry: Option<Box<UpstreamEntry>>,
+    /// None if only the socket can tell.
+    pub ends: Option<LoopbackEnds>,
 }
 
 /// Keeps a connection to a broker in the tables that all connections share.
@@ -143,7 +146,11 @@ pub(crate) async fn connect(
             (opened, Some(own))
         }
     };
-    let (broker, borrowed) = (opened.stream, opened.borrowed);
+    let Opened {
+        stream: broker,
+        borrowed,
+        ends,
+    } = opened;
     let has_entry = own.is_some() || borrowed.is_some();
     let entry = has_entry.then(|| {
         Box::new(UpstreamEntry {
@@ -154,7 +161,11 @@ pub(crate) async fn connect(
 
     let config = |tls: &BrokerTls| tls.for_client(client.certificate.as_ref());
     let stream = negotiate(route, broker, origin, &client.fields, config).await?;
-    Ok(Connected { stream, entry })
+    Ok(Connected {
+        stream,
+        entry,
+        ends,
+    })
 }
 
 /// Sends the PROXY header and completes the TLS handshake, if the route has them.

@@ -3,16 +3,19 @@
 use std::cell::RefCell;
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr};
+use std::ops::RangeInclusive;
 use std::os::fd::{AsRawFd, RawFd};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use rustix::io::Errno;
 use socket2::{Domain, SockRef, Socket, Type};
-use tokio::net::{TcpSocket, TcpStream};
+use tokio::net::TcpStream;
 
+use crate::services::lock::lock;
 use crate::transport::descriptors::{DescriptorReserve, DescriptorUse};
-use crate::transport::{BrokerSizes, tune, use_all_local_ports};
+use crate::transport::{BrokerSizes, stream_socket, tune, use_all_local_ports};
 
 /// What a connection is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,16 +46,94 @@ impl DialPurpose {
     }
 }
 
-pub(super) async fn dial(
-    socket: TcpSocket,
-    address: SocketAddr,
-    purpose: DialPurpose,
-) -> io::Result<TcpStream> {
-    let stream = match purpose {
-        DialPurpose::Traffic { sizes, .. } => sizes.connect(socket, address).await?,
-        DialPurpose::PortCheck | DialPurpose::Watch => socket.connect(address).await?,
-    };
-    unless_connected_to_itself(stream, address)
+/// The ephemeral ports of this host. Each connection from one address to another needs one of its own.
+#[derive(Debug)]
+pub(super) struct LocalPorts {
+    /// None if the system does not tell.
+    range: Mutex<Option<RangeInclusive<u16>>>,
+    were_scarce: AtomicBool,
+}
+
+impl Default for LocalPorts {
+    fn default() -> Self {
+        Self {
+            range: Mutex::new(ephemeral_ports()),
+            were_scarce: AtomicBool::new(false),
+        }
+    }
+}
+
+impl LocalPorts {
+    /// A socket with its options, unless only reserved descriptors are left.
+    pub(super) fn socket(&self, address: SocketAddr, purpose: DialPurpose) -> io::Result<Socket> {
+        let socket = stream_socket(Domain::for_address(address))?;
+        if self.are_even_ones_scarce(socket.as_raw_fd()) {
+            use_all_local_ports(&socket);
+        }
+        match purpose {
+            DialPurpose::Traffic { .. }
+                if RESERVE.with_borrow_mut(|it| it.includes(&socket, DescriptorUse::Broker)) =>
+            {
+                return Err(Errno::MFILE.into());
+            }
+            DialPurpose::Traffic { .. } => tune(&socket)?,
+            DialPurpose::PortCheck | DialPurpose::Watch => {
+                socket.set_linger(Some(Duration::ZERO))?;
+                #[cfg(all(target_os = "linux", not(portable)))]
+                socket.set_tcp_quickack(false)?;
+            }
+        }
+        Ok(socket)
+    }
+
+    /// Connects a socket from [`LocalPorts::socket`].
+    pub(super) async fn dial(
+        &self,
+        socket: Socket,
+        address: SocketAddr,
+        purpose: DialPurpose,
+    ) -> io::Result<TcpStream> {
+        let sizes = match purpose {
+            DialPurpose::Traffic { sizes, .. } => sizes,
+            DialPurpose::PortCheck | DialPurpose::Watch => BrokerSizes::default(),
+        };
+
+        match sizes.connect(socket, address).await {
+            Ok(stream) if self.may_include(address.port()) => {
+                unless_connected_to_itself(stream, address)
+            }
+            Err(error) if error.kind() == ErrorKind::ConnectionRefused => {
+                // The range matters while a port is closed, and the operator may have widened it since the start.
+                if let Some(range) = ephemeral_ports() {
+                    *lock(&self.range) = Some(range);
+                }
+                Err(error)
+            }
+            result => result,
+        }
+    }
+
+    fn may_include(&self, port: u16) -> bool {
+        let range = lock(&self.range);
+        range.as_ref().is_none_or(|range| range.contains(&port))
+    }
+
+    /// Whether the clients have nearly used up the even ports, now or earlier.
+    ///
+    /// Linux assigns even ports to connections first, and odd ports to programs that bind any port. Such a program may
+    /// bind the same port again after a restart, so sizegate uses no odd port until the even ports are scarce.
+    fn are_even_ones_scarce(&self, new_descriptor: RawFd) -> bool {
+        // A new descriptor has the lowest free number. Each client needs two descriptors, and half of the ports are even, so
+        // the two numbers can be compared. The search for a port is short until seven eighths of the even ports are in use.
+        let count = lock(&self.range)
+            .as_ref()
+            .map_or(DEFAULT_PORTS, |it| it.len());
+        if usize::try_from(new_descriptor).is_ok_and(|number| number >= count / 8 * 7) {
+            // Later clients of a large fleet can get the low numbers of those that have left.
+            self.were_scarce.store(true, Relaxed);
+        }
+        self.were_scarce.load(Relaxed)
+    }
 }
 
 /// If a closed port of this host is in the ephemeral range, a socket sooner or later gets it and connects to itself.
@@ -67,75 +148,11 @@ fn unless_connected_to_itself(stream: TcpStream, address: SocketAddr) -> io::Res
     Ok(stream)
 }
 
-/// The ephemeral ports of this host. Each connection from one address to another needs one of its own.
-#[derive(Debug)]
-pub(super) struct LocalPorts {
-    count: RawFd,
-    were_scarce: AtomicBool,
-}
-
-impl Default for LocalPorts {
-    fn default() -> Self {
-        Self {
-            count: ephemeral_ports().unwrap_or(DEFAULT_PORTS),
-            were_scarce: AtomicBool::new(false),
-        }
-    }
-}
-
-impl LocalPorts {
-    /// A socket with its options, unless only reserved descriptors are left.
-    pub(super) fn socket(
-        &self,
-        address: SocketAddr,
-        purpose: DialPurpose,
-    ) -> io::Result<TcpSocket> {
-        let socket = match address {
-            SocketAddr::V4(_) => TcpSocket::new_v4()?,
-            SocketAddr::V6(_) => TcpSocket::new_v6()?,
-        };
-        if self.are_even_ones_scarce(socket.as_raw_fd()) {
-            use_all_local_ports(&SockRef::from(&socket));
-        }
-        match purpose {
-            DialPurpose::Traffic { .. }
-                if RESERVE.with_borrow_mut(|it| it.includes(&socket, DescriptorUse::Broker)) =>
-            {
-                return Err(Errno::MFILE.into());
-            }
-            DialPurpose::Traffic { .. } => tune(&socket)?,
-            DialPurpose::PortCheck | DialPurpose::Watch => {
-                SockRef::from(&socket).set_linger(Some(Duration::ZERO))?;
-                #[cfg(all(target_os = "linux", not(portable)))]
-                SockRef::from(&socket).set_tcp_quickack(false)?;
-            }
-        }
-        Ok(socket)
-    }
-
-    /// Whether the clients have nearly used up the even ports, now or earlier.
-    ///
-    /// Linux assigns even ports to connections first, and odd ports to programs that bind any port. Such a program may
-    /// bind the same port again after a restart, so sizegate uses no odd port until the even ports are scarce.
-    fn are_even_ones_scarce(&self, new_descriptor: RawFd) -> bool {
-        // A new descriptor has the lowest free number. Each client needs two descriptors, and half of the ports are even, so
-        // the two numbers can be compared. The search for a port is short until seven eighths of the even ports are in use.
-        if new_descriptor >= self.count / 8 * 7 {
-            // Later clients of a large fleet can get the low numbers of those that have left.
-            self.were_scarce.store(true, Relaxed);
-        }
-        self.were_scarce.load(Relaxed)
-    }
-}
-
-/// The number of ports in `net.ipv4.ip_local_port_range`.
-fn ephemeral_ports() -> Option<RawFd> {
+/// `net.ipv4.ip_local_port_range`, which applies to IPv6 too.
+fn ephemeral_ports() -> Option<RangeInclusive<u16>> {
     let range = std::fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").ok()?;
-    let mut ends = range
-        .split_whitespace()
-        .map(|port| port.parse::<u16>().ok());
-    let (lowest, highest) = (ends.next()??, ends.next()??);
-    Some(RawFd::from(highest) - RawFd::from(lowest) + 1)
+    let mut ends = range.split_whitespace().map(|port| port.parse().ok());
+    Some(ends.next()??..=ends.next()??)
 }
 
 /// Whether this host has a source address for a destination. A host without IPv6 addresses returns the
@@ -150,7 +167,7 @@ thread_local! {
 }
 
 /// The size of the default range of Linux.
-const DEFAULT_PORTS: RawFd = 28_232;
+const DEFAULT_PORTS: usize = 28_232;
 
 #[cfg(all(test, target_os = "linux", not(portable)))]
 #[test]
@@ -158,7 +175,6 @@ fn a_port_check_withholds_its_ack_and_ends_with_a_reset() {
     let broker = ([127, 0, 0, 1], 1).into();
     let socket = LocalPorts::default().socket(broker, DialPurpose::PortCheck);
     let socket = socket.unwrap();
-    let socket = SockRef::from(&socket);
     assert!(!socket.tcp_quickack().unwrap());
     assert_eq!(socket.linger().unwrap(), Some(Duration::ZERO));
 }

@@ -70,6 +70,7 @@ pub(in crate::relay::tests) async fn relay<S, D>(
             Ok(BrokerConnection {
                 broker,
                 entry: None,
+                ends: None,
             })
         })
     }));

@@ -15,7 +15,8 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-use tokio::net::{TcpSocket, TcpStream};
+use socket2::Socket;
+use tokio::net::TcpStream;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 use tracing::warn;
@@ -23,11 +24,11 @@ use tracing::warn;
 pub(super) use self::table::BorrowedAddress;
 use self::table::{FIRST_SPARE, Path, PathState, SHORT_MEMORY, SourceTable};
 use super::ConnectError;
-use super::socket::{DialPurpose, LocalPorts, dial, has_source};
+use super::socket::{DialPurpose, LocalPorts, has_source};
 use crate::services::blocking::run_blocking;
 use crate::services::lifecycle::Lifecycle;
 use crate::services::lock::lock;
-use crate::transport::{bind_without_port, canonical, host_addresses};
+use crate::transport::{LoopbackEnds, bind_without_port, canonical, host_addresses};
 
 /// Opens the connections of one sizegate to its brokers.
 #[derive(Debug, Default)]
@@ -44,6 +45,18 @@ pub(crate) struct Sources {
 pub(super) struct Opened {
     pub(super) stream: TcpStream,
     pub(super) borrowed: Option<Arc<BorrowedAddress>>,
+    /// None if only the socket can tell, because the kernel may have chosen its source.
+    pub(super) ends: Option<LoopbackEnds>,
+}
+
+impl From<TcpStream> for Opened {
+    fn from(stream: TcpStream) -> Self {
+        Self {
+            stream,
+            borrowed: None,
+            ends: None,
+        }
+    }
 }
 
 impl Sources {
@@ -57,9 +70,7 @@ impl Sources {
             // Boxed, so that no other client pays for this state.
             return Box::pin(self.open_for_remote(broker, purpose, dialled)).await;
         }
-        let stream = self.connect(canonical(address), purpose).await?;
-        let borrowed = None;
-        Ok(Opened { stream, borrowed })
+        Ok(self.connect(canonical(address), purpose).await?.into())
     }
 
     /// Sorts the addresses of a broker for a remote client that has dialled the address `dialled`.
@@ -107,7 +118,8 @@ impl Sources {
         purpose: DialPurpose,
     ) -> Result<TcpStream, ConnectError> {
         if !self.table().is_exhausted(address, purpose, Instant::now()) {
-            match dial(self.ports.socket(address, purpose)?, address, purpose).await {
+            let socket = self.ports.socket(address, purpose)?;
+            match self.ports.dial(socket, address, purpose).await {
                 Err(error)
                     if error.kind() == ErrorKind::AddrNotAvailable && has_source(address) => {}
                 result => return Ok(result?),
@@ -138,7 +150,15 @@ impl Sources {
                 Ok(stream) => {
                     // A client that has dialled its source loses its own connection with that address, as it does directly.
                     let borrowed = (source != dialled).then(|| self.borrow(source));
-                    return Ok(Opened { stream, borrowed });
+                    let ends = Some(LoopbackEnds {
+                        own: false,
+                        peer: true,
+                    });
+                    return Ok(Opened {
+                        stream,
+                        borrowed,
+                        ends,
+                    });
                 }
                 Err(ConnectError::SourceBlocked(_)) => self.warn_of_firewall(source, broker),
                 Err(ConnectError::NoLocalPort) => {}
@@ -146,9 +166,7 @@ impl Sources {
             }
         }
 
-        let stream = self.connect_from_loopback(broker, purpose).await?;
-        let borrowed = None;
-        Ok(Opened { stream, borrowed })
+        Ok(self.connect_from_loopback(broker, purpose).await?.into())
     }
 
     /// Connects to a loopback address, if possible not from 127.0.0.1, which many access rules name. IPv6 has only one
@@ -169,20 +187,21 @@ impl Sources {
         self.connect(broker, purpose).await
     }
 
-    fn bind_spare(&self, socket: &TcpSocket) -> io::Result<()> {
+    fn bind_spare(&self, socket: &Socket) -> io::Result<()> {
         let mut table = self.table();
         let spare = table.next_spare();
         socket
-            .bind(spare)
-            .or_else(|_| socket.bind((spare.ip(), 0).into()))?;
-        table.set_spare_port(socket.local_addr()?.port());
+            .bind(&spare.into())
+            .or_else(|_| socket.bind(&SocketAddr::new(spare.ip(), 0).into()))?;
+        let bound = socket.local_addr()?.as_socket().expect("an IP socket");
+        table.set_spare_port(bound.port());
         Ok(())
     }
 
     /// One path stands for all spare addresses, because a firewall treats them alike.
     async fn dial_from_spare(
         &self,
-        socket: TcpSocket,
+        socket: Socket,
         broker: SocketAddr,
         purpose: DialPurpose,
     ) -> Result<TcpStream, ConnectError> {
@@ -194,7 +213,7 @@ impl Sources {
     async fn dial_by(
         &self,
         path: Path,
-        socket: TcpSocket,
+        socket: Socket,
         purpose: DialPurpose,
     ) -> Result<TcpStream, ConnectError> {
         let blocked = ConnectError::SourceBlocked(path.source);
@@ -204,7 +223,7 @@ impl Sources {
             Some(PathState::Open) | None => {}
         }
 
-        let mut attempt = pin!(dial(socket, path.broker, purpose));
+        let mut attempt = pin!(self.ports.dial(socket, path.broker, purpose));
         let mut patience = ANSWER_TIME;
         loop {
             match timeout(patience, &mut attempt).await {
@@ -251,7 +270,9 @@ impl Sources {
         let check = async {
             let socket = self.ports.socket(broker, DialPurpose::PortCheck)?;
             bind_without_port(&socket, source)?;
-            dial(socket, broker, DialPurpose::PortCheck).await
+            self.ports
+                .dial(socket, broker, DialPurpose::PortCheck)
+                .await
         };
         matches!(timeout(ANSWER_TIME, check).await, Ok(Ok(_)))
     }
