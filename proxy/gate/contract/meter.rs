@@ -10,7 +10,7 @@ use policy::{Action, Direction, RuleLabel, VerdictKind};
 use crate::text::cut;
 
 /// The counts of one turn.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Meter {
     /// Messages by direction and verdict.
     pub messages: [[u64; 3]; 2],
@@ -23,6 +23,26 @@ pub struct Meter {
     /// The size in bytes from which allowed messages are noted with their address, by direction; 0 notes
     /// none.
     pub noted_from: [u64; 2],
+}
+
+impl Default for Meter {
+    // Each turn begins with this. The derived function would build each histogram aside, and then copy it.
+    #[inline(always)]
+    fn default() -> Self {
+        const {
+            let no_sizes = Histogram {
+                counts: [0; _],
+                sum: 0,
+            };
+            Self {
+                messages: [[0; _]; _],
+                sizes: [no_sizes; _],
+                released: [0; _],
+                own: [0; _],
+                noted_from: [0; _],
+            }
+        }
+    }
 }
 
 #[expect(clippy::indexing_slicing, reason = "an entry for each variant")]

@@ -1,6 +1,6 @@
 //! Keeps a remote client from logging in as `guest` where its broker would take it for a local client.
 //!
-//! The broker decides wherever it can tell: see `sockets/upstream/source.rs`. So a login is refused here only once both the
+//! The broker decides wherever it can tell: see `sockets/upstream/source`. So a login is refused here only once both the
 //! addresses that the broker sees and the address at which it looks are known. Until then the client may not go on.
 
 use super::login::LoginState;

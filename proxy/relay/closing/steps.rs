@@ -25,6 +25,24 @@ pub(in crate::relay) fn advance<S: Socket>(
     parts: &mut ConnectionParts<S>,
     shutdown: &mut Shutdown,
 ) -> bool {
+    let is_ending = !parts.closing.has_not_begun()
+        || parts.closing.is_draining()
+        || parts.gate.ending().is_some();
+    is_ending && advance_end(cx, parts, shutdown)
+}
+
+#[cold]
+fn advance_end<S: Socket>(
+    cx: &mut Context<'_>,
+    parts: &mut ConnectionParts<S>,
+    shutdown: &mut Shutdown,
+) -> bool {
+    for from in SIDES {
+        if parts.closing.shuts(from) && !parts.closing.is_over() {
+            parts.directions.shut(cx, from.other());
+        }
+    }
+
     if let Some(ending) = parts.gate.ending() {
         parts.handle(ClosingEvent::GateEnds(ending));
 
@@ -64,6 +82,21 @@ pub(in crate::relay) fn advance<S: Socket>(
         parts.end_without_broker(parts.closing.ending());
     }
     needs_no_broker
+}
+
+/// Ends the streams whose peer would not learn of an orderly end by the close alone.
+///
+/// Unread input turns a close into a reset, and TLS sends a close_notify if the socket takes it at once.
+pub(in crate::relay) fn shut_before_close<S: Socket>(
+    cx: &mut Context<'_>,
+    parts: &mut ConnectionParts<S>,
+) {
+    for to in SIDES {
+        let is_plain = parts.directions.socket(to).is_some_and(Socket::is_plain);
+        if !(is_plain && parts.closing.is_exhausted(to)) {
+            parts.directions.shut(cx, to);
+        }
+    }
 }
 
 /// Reports a broker that has ended the connection by itself.
@@ -164,7 +197,8 @@ pub(in crate::relay) fn record_end<S: Socket>(
     }
 
     parts.gate.handle_event(RelayEvent::Ended(ending));
-    let mut meter = parts.record.meter();
+    let mut meter = Meter::default();
+    parts.record.begin_turn(&mut meter);
     parts
         .gate
         .finish(&mut Recorder::new(&mut meter, &mut parts.record));

@@ -53,9 +53,11 @@ impl Buffer {
     }
 
     /// Makes sure that there is space for `len` more bytes.
-    #[inline]
+    #[inline(always)]
     pub(in crate::relay) fn reserve(&mut self, len: usize) {
-        if self.len() + len > self.capacity() {
+        if self.capacity() == 0 && (1..=LARGE).contains(&len) {
+            self.bytes = allocate(LARGE);
+        } else if self.len() + len > self.capacity() {
             self.resize(LARGE.max((self.len() + len).next_power_of_two()));
         }
     }
@@ -98,7 +100,12 @@ impl Buffer {
     /// Frees what the bytes do not need while they wait.
     #[inline]
     pub(in crate::relay) fn shrink(&mut self) {
-        if self.capacity() > 2 * self.len() {
+        if self.capacity() == 0 {
+            return;
+        }
+        if self.is_empty() {
+            release(std::mem::take(&mut self.bytes));
+        } else if self.capacity() > 2 * self.len() {
             self.resize(self.len());
         }
     }
@@ -138,7 +145,7 @@ impl Drop for Buffer {
     }
 }
 
-#[inline]
+#[inline(always)]
 fn allocate(capacity: usize) -> Box<[u8]> {
     let spare = match capacity {
         0 => Some(Box::default()),

@@ -99,24 +99,18 @@ impl<S: Socket> Forwarder<S> {
         round: &mut Round<'_, '_, '_>,
         mut sockets: Sockets<'_, S>,
     ) -> bool {
-        let from = self.core.from();
-        let to = self.core.from().other();
         let mut has_moved = false;
         loop {
-            // The steps continue without a receiver, because the gate may still need the sender's answers.
-            if round.closing.is_unreachable(to) {
-                self.sink.close();
-            }
-            if round.closing.has_lost_too_much(self.sink.dropped()) && from == Side::Broker {
-                round.report(ClosingEvent::DeliveriesLost);
-            }
+            let is_healthy = round.closing.has_not_begun() && self.sink.dropped() == 0;
+            let is_open = is_healthy || self.follow_closing(round);
 
             self.awaits = Awaited::Input;
-            let next_move = match round.closing.stream(from) {
-                StreamState::Open | StreamState::Parting => self.poll_open(round, &mut sockets),
-                StreamState::Flushing | StreamState::Sent => self.poll_ended(round, &mut sockets),
+            let next_move = match is_open {
+                true => self.poll_open(round, &mut sockets),
+                false => self.poll_ended(round, &mut sockets),
             };
             if self.sink.take_failure() {
+                let to = self.core.from().other();
                 round.report(ClosingEvent::PeerDisconnected(to, Reason::Reset));
             } else if next_move.is_pending() {
                 break;
@@ -127,6 +121,23 @@ impl<S: Socket> Forwarder<S> {
             self.awaits = Awaited::Sink;
         }
         has_moved
+    }
+
+    /// Reacts to the end of the connection and to lost bytes. Returns whether the gate still decides on the stream.
+    #[cold]
+    fn follow_closing(&mut self, round: &mut Round<'_, '_, '_>) -> bool {
+        let from = self.core.from();
+        // The steps continue without a receiver, because the gate may still need the sender's answers.
+        if round.closing.is_unreachable(from.other()) {
+            self.sink.close();
+        }
+        if round.closing.has_lost_too_much(self.sink.dropped()) && from == Side::Broker {
+            round.report(ClosingEvent::DeliveriesLost);
+        }
+        matches!(
+            round.closing.stream(from),
+            StreamState::Open | StreamState::Parting
+        )
     }
 
     /// Whether a run would find all as its last run has left it. In most turns, that holds for one direction.
@@ -367,7 +378,8 @@ impl<S: Socket> Forwarder<S> {
         Poll::Pending
     }
 
-    /// The next move after the stream has ended: send the last output, shut the sink, or discard input.
+    /// The next move after the stream has ended: send the last output, or discard input.
+    #[cold]
     fn poll_ended(
         &mut self,
         round: &mut Round<'_, '_, '_>,
@@ -389,9 +401,6 @@ impl<S: Socket> Forwarder<S> {
         {
             round.report(ClosingEvent::Flushed(from));
             return Poll::Ready(());
-        }
-        if round.closing.shuts(from) {
-            self.sink.shut(round.cx, sockets.receiver());
         }
 
         if round.closing.is_exhausted(from) {
@@ -466,13 +475,10 @@ impl<S: Socket> Forwarder<S> {
     }
 
     /// Sends what TLS or WebSocket have to say on their own; returns whether the receiver's socket has failed.
-    #[inline]
-    pub(super) fn flush(&mut self, cx: &mut Context<'_>, receiver: Option<&mut S>) -> bool {
-        let is_wrapped = receiver.as_ref().is_some_and(|socket| !socket.is_plain());
+    pub(super) fn flush(&mut self, cx: &mut Context<'_>, receiver: &mut S) -> bool {
         // A blocked sink has just tried, and its socket wakes the task.
-        is_wrapped
-            && self.awaits != Awaited::Sink
-            && self.sink.poll_flush(cx, receiver).is_ready()
+        self.awaits != Awaited::Sink
+            && self.sink.poll_flush(cx, Some(receiver)).is_ready()
             && self.sink.take_failure()
     }
 

@@ -427,7 +427,7 @@ impl Source {
     }
 
     /// Reads up to `most` bytes into the buffer.
-    #[inline]
+    #[inline(always)]
     pub(in crate::relay) fn poll_read(
         &mut self,
         cx: &mut Context<'_>,

@@ -106,13 +106,15 @@ impl<S: Socket> Directions<S> {
         }
     }
 
-    /// Flushes both sockets, and returns the side of one that has failed.
+    /// Flushes each socket with TLS or WebSocket, and returns the side of one that has failed.
     #[inline]
     pub(in crate::relay) fn flush(&mut self, cx: &mut Context<'_>) -> Option<Side> {
-        for from in SIDES {
-            let (forwarder, sockets) = self.split(from);
-            if forwarder.flush(cx, sockets.receiver) {
-                return Some(from.other());
+        for to in SIDES {
+            if let Some(receiver) = self.sockets.of_mut(to)
+                && !receiver.is_plain()
+                && self.forwarders.of_mut(to.other()).flush(cx, receiver)
+            {
+                return Some(to);
             }
         }
         None

@@ -130,7 +130,8 @@ impl<S: Socket> Pump<S> {
             self.parts.handle(ClosingEvent::EvictionReported);
         }
 
-        let mut meter = self.parts.record.meter();
+        let mut meter = Meter::default();
+        self.parts.record.begin_turn(&mut meter);
         let event = self.poll_turn(cx, &mut meter);
         self.parts.directions.record_messages(&meter);
         let carried = SIDES.map(|from| self.parts.directions.of(from).take_carried());
@@ -151,10 +152,7 @@ impl<S: Socket> Pump<S> {
             return event;
         }
 
-        // TLS sends a close_notify if the socket takes it at once.
-        for to in SIDES {
-            self.parts.directions.shut(cx, to);
-        }
+        steps::shut_before_close(cx, &mut self.parts);
         Poll::Ready(PumpEvent::Over)
     }
 
@@ -289,7 +287,7 @@ impl<S: Socket> Pump<S> {
     }
 
     /// Runs the directions until nothing lets them move again. Fails if the broker has refused TLS.
-    #[inline]
+    #[inline(always)]
     fn move_bytes(&mut self, cx: &mut Context<'_>, meter: &mut Meter) -> io::Result<()> {
         loop {
             let gate = &mut *self.parts.gate;

@@ -143,16 +143,12 @@ impl ConnectionRecord {
         self.reached(Milestone::ProtocolDetected, None);
     }
 
-    /// The meter for the next turn.
+    /// Tells the meter of the next turn which messages the gate is to show.
     #[inline(always)]
-    pub(super) fn meter(&mut self) -> Meter {
-        let mut noted_from = self.services.traffic.begin_turn(&mut self.traffic);
+    pub(super) fn begin_turn(&mut self, meter: &mut Meter) {
+        meter.noted_from = self.services.traffic.begin_turn(&mut self.traffic);
         if !self.tracer.is_off() {
-            noted_from = [EVERY_MESSAGE; 2];
-        }
-        Meter {
-            noted_from,
-            ..Meter::default()
+            meter.noted_from = [EVERY_MESSAGE; 2];
         }
     }
 

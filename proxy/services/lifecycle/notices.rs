@@ -28,7 +28,7 @@ pub(crate) struct Notices {
 
 impl Notices {
     /// The stage, at the first call and after each notice.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn poll_next(
         &mut self,
         cx: &mut Context<'_>,
@@ -42,7 +42,12 @@ impl Notices {
         {
             return Poll::Pending;
         }
-        let (count, next) = board.subscribe();
+        self.take_next(cx, lifecycle)
+    }
+
+    #[cold]
+    fn take_next(&mut self, cx: &mut Context<'_>, lifecycle: &Lifecycle) -> Poll<ShutdownStage> {
+        let (count, next) = lifecycle.notices.subscribe();
         let mut next = Box::pin(next);
         self.handled = next.as_mut().poll(cx).is_pending().then_some((count, next));
         Poll::Ready(lifecycle.stage())

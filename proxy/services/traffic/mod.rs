@@ -272,7 +272,7 @@ impl Traffic {
     }
 
     /// Begins a turn of a connection, and returns its [`Meter::noted_from`].
-    #[inline]
+    #[inline(always)]
     pub(crate) fn begin_turn(&self, connection: &mut ConnectionTraffic) -> [u64; 2] {
         let [sent, received] = self.begin_sampling(connection);
         self.addresses

@@ -14,7 +14,6 @@ mod lottery;
 #[cfg(test)]
 mod tests;
 
-use std::hash::BuildHasher;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 
@@ -26,7 +25,7 @@ use super::figures::history::{History, Period};
 use super::intake::note::SampledMessage;
 use super::senders::weight::{Weight, lightest};
 use super::{Load, Note, lock};
-use crate::services::hashed::KeyedHasher;
+use crate::services::hashed::{QuickHasher, fold};
 use crate::services::names::{ConnectionFields, LONGEST};
 
 #[derive(Debug)]
@@ -37,7 +36,7 @@ pub(super) struct AddressLoads {
     rows: Mutex<Vec<Option<Box<LoadRow>>>>,
     site: SiteVolume,
     /// Random, so that a client cannot choose the counter of another address.
-    key: u64,
+    hasher: QuickHasher,
 }
 
 #[derive(Debug, Default)]
@@ -93,14 +92,14 @@ impl Default for AddressLoads {
             counters: (0..MAX_ADDRESSES).map(|_| Counter::default()).collect(),
             rows: Mutex::new((0..MAX_ADDRESSES).map(|_| None).collect()),
             site: SiteVolume::default(),
-            key: KeyedHasher::default().hash_one(0),
+            hasher: QuickHasher::with_secret_key(),
         }
     }
 }
 
 impl AddressLoads {
     pub(super) fn log_in(&self, connection: &mut AddressSampler, vhost: Option<&str>) {
-        connection.vhost = fold(self.hash(vhost.unwrap_or_default().as_bytes()));
+        connection.vhost = fold(self.hasher.hash_one(vhost.unwrap_or_default()));
     }
 
     #[inline]
@@ -114,7 +113,9 @@ impl AddressLoads {
             return;
         };
         // A note has no more of an address.
-        let address = self.hash(message.address.get(..LONGEST).unwrap_or(message.address));
+        let address = self
+            .hasher
+            .hash_one(message.address.get(..LONGEST).unwrap_or(message.address));
         if let Some(counter) = self.counter(connection.owner(address)) {
             return counter.add(load, message.size);
         }
@@ -251,16 +252,6 @@ impl AddressLoads {
             .iter()
             .find(|counter| counter.owner.load(Relaxed) == owner)
     }
-
-    /// A keyed hash as in wyhash. SipHash would cost more than all other work for a drawn message.
-    fn hash(&self, text: &[u8]) -> u64 {
-        let (words, rest) = text.as_chunks::<8>();
-        let last = rest.iter().fold(rest.len() as u64, |word, byte| {
-            (word << 8) | u64::from(*byte)
-        });
-        let words = words.iter().map(|word| u64::from_le_bytes(*word));
-        fold(words.fold(self.key, |hash, word| fold(hash ^ word)) ^ last)
-    }
 }
 
 impl AddressSampler {
@@ -298,12 +289,6 @@ impl LoadRow {
 /// The index at which the bucket of an owner begins.
 fn first_row(owner: u64) -> usize {
     owner as usize % (MAX_ADDRESSES / BUCKET_ROWS) * BUCKET_ROWS
-}
-
-/// Mixes a word: both halves of its product with an odd constant.
-fn fold(word: u64) -> u64 {
-    let product = u128::from(word) * 0x9E37_79B9_7F4A_7C15;
-    (product >> 64) as u64 ^ product as u64
 }
 
 /// A drawn message stands for a fractional number of messages, so the counters count in these parts of one.

@@ -10,19 +10,18 @@
 //! ```
 
 use std::fmt;
-use std::hash::BuildHasher;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use policy::JudgedMessage;
 
-use crate::services::hashed::KeyedHasher;
+use crate::services::hashed::{QuickHasher, fold};
 use crate::services::traffic::smallest_similar;
 
 pub(super) struct RepeatFilter {
     /// The upper half of a hash, and below it the largest size. One word, so that no thread reads a mix of two.
     entries: Box<[AtomicU64]>,
     /// Keyed, so that a client cannot hide one address behind another.
-    hasher: KeyedHasher,
+    hasher: QuickHasher,
     latest_scope: AtomicU64,
 }
 
@@ -70,9 +69,7 @@ impl RepeatFilter {
 
     /// Remembers a message in a scope. Returns whether it is new there.
     pub(super) fn insert(&self, scope: RepeatScope, latest: &mut OwnEntry, key: RepeatKey) -> bool {
-        // Both halves of the product together depend on each bit of the scope.
-        let product = u128::from(key.hash ^ scope.0) * ODD;
-        let hash = (product >> u64::BITS) as u64 ^ product as u64;
+        let hash = fold(key.hash ^ scope.0);
         let own = hash & TAG | u64::from(key.size);
         let covers = |known: u64| known & TAG == own & TAG && own <= known;
         if covers(latest.0) {
@@ -92,7 +89,7 @@ impl Default for RepeatFilter {
     fn default() -> Self {
         Self {
             entries: (0..ENTRIES).map(|_| AtomicU64::new(0)).collect(),
-            hasher: KeyedHasher::default(),
+            hasher: QuickHasher::with_secret_key(),
             latest_scope: AtomicU64::new(0),
         }
     }
@@ -106,7 +103,5 @@ impl fmt::Debug for RepeatFilter {
 
 /// Enough for a few thousand busy pairs of connection and address, in 64 KiB.
 const ENTRIES: usize = 8192;
-/// 2^64 divided by the golden ratio.
-const ODD: u128 = 0x9E37_79B9_7F4A_7C15;
 /// The bits of an entry that hold the hash.
 const TAG: u64 = u64::MAX << u32::BITS;
