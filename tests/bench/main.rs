@@ -5,10 +5,10 @@
 //! `sizegate-bench flood` prints the table for a flood of oversized messages. `ROUNDS` sets the number of rounds.
 //! `sizegate-bench brokers` compares real brokers with and without sizegate.
 //! `sizegate-bench everyday [TEXT]` measures paced messages of 3 to 300 kB in front of real brokers.
-//! `sizegate-bench telemetry` measures the CPU and the memory for 5,000 devices.
+//! `sizegate-bench telemetry [TEXT]` measures the CPU and the memory for 5,000 devices.
 //! `sizegate-bench links [TEXT]` measures uploads over a link of 20 Mbit/s.
 //! `sizegate-bench storm [TEXT]` prints the table for storms of TLS handshakes.
-//! `sizegate-bench instructions [--renew|--peers]` counts the instructions of the whole program.
+//! `sizegate-bench instructions [TEXT|--renew|--peers]` counts the instructions of the whole program.
 //! `sizegate-bench issuing` measures what issued certificates add to a connection.
 //! `sizegate-bench rate` measures a rate that ten connections share.
 //! `sizegate-bench start` measures the start of the program.
@@ -56,11 +56,13 @@ fn main() {
         ["everyday", text] => everyday::print(text),
         ["links"] => everyday::links::print(""),
         ["links", text] => everyday::links::print(text),
-        ["telemetry"] => everyday::telemetry::print(),
+        ["telemetry"] => everyday::telemetry::print(""),
+        ["telemetry", text] => everyday::telemetry::print(text),
         ["brokers"] => overhead::print(),
-        ["instructions"] => process::CEILINGS.compare(&process::counts()),
-        ["instructions", "--renew"] => process::CEILINGS.renew(&process::counts()),
+        ["instructions"] => process::CEILINGS.compare(&process::counts("")),
+        ["instructions", "--renew"] => process::CEILINGS.renew(&process::counts("")),
         ["instructions", "--peers"] => process::print_beside_peers(),
+        ["instructions", text] => process::CEILINGS.compare(&process::counts(text)),
         ["flood"] => flood::print(),
         ["rate"] => rate::measure(),
         ["discard", address] => floor::discard(address),

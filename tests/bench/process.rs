@@ -61,9 +61,10 @@ pub(crate) const CEILINGS: Ceilings = Ceilings {
     tolerance: 1.1,
 };
 
-/// The counts of sizegate.
-pub(crate) fn counts() -> [(&'static str, f64); CASES.len()] {
-    CASES.map(|(title, case)| (title, count("sizegate", title, case)))
+/// The counts of sizegate, for the cases whose titles contain this text.
+pub(crate) fn counts(text: &str) -> Vec<(&'static str, f64)> {
+    let cases = CASES.into_iter().filter(|(title, _)| title.contains(text));
+    Vec::from_iter(cases.map(|(title, case)| (title, count("sizegate", title, case))))
 }
 
 /// Prints the counts beside those of the peers, which write no log.

@@ -1,4 +1,4 @@
-//! What sizegate needs for a typical fleet: 5,000 devices that each send 1 kB a second to mosquitto, at QoS 1.
+//! What the proxies need for a typical fleet: 5,000 devices that each send 1 kB a second to mosquitto, at QoS 1.
 //!
 //! The messages are spread evenly over each second, so sizegate can rarely serve two of them in one wake-up.
 
@@ -10,24 +10,61 @@ use std::time::{Duration, Instant};
 
 use super::device::{Device, Protocol};
 use super::site::{Access, INBOX, Site};
-use crate::proxies::{NAMES, Proxy};
+use crate::proxies::{EARLIER, NAMES, Proxy};
 use crate::table::{median, raise_descriptor_limit, rounds};
 
-/// Prints the first table of docs/reference/performance.md.
-pub(crate) fn print() {
+/// Prints the rows of the first table of docs/reference/performance.md that contain this text.
+pub(crate) fn print(text: &str) {
     crate::network::create();
     raise_descriptor_limit();
-    println!("| {DEVICES} devices | messages a second | share of a core, % | memory, MiB |");
-    println!("| --- | ---: | ---: | ---: |");
+    let mut names = vec![NAMES[0], NAMES[1], NAMES[3]];
+    names.extend(std::env::var_os(EARLIER).map(|_| EARLIER));
+    println!(
+        "| {DEVICES} devices, % of a core | {} | ratio | sizegate's memory, MiB |",
+        names.join(" | ")
+    );
+    println!("| --- |{}", " ---: |".repeat(names.len() + 2));
+
     for (title, access) in [("without TLS", Access::Plain), ("with TLS", Access::Tls)] {
+        if !title.contains(text) {
+            continue;
+        }
         let site = Site::start(Protocol::Mqtt, access);
-        println!("| {title} | {} |", measure(&site));
+        // The proxies take turns, and each round begins with the next one.
+        let play = |round: usize| {
+            let turns = names.iter().cycle().skip(round).take(names.len());
+            let mut costs = Vec::from_iter(turns.map(|name| measure(&site, name)));
+            costs.rotate_right(round % names.len());
+            costs
+        };
+        print_row(title, &Vec::from_iter((0..rounds()).map(play)));
     }
 }
 
-/// The cells of a row. Each round lasts a second.
-fn measure(site: &Site) -> String {
-    let proxy = &site.start_proxy(NAMES[0]);
+/// What a proxy needs for the fleet.
+struct FleetCost {
+    /// The percentage of one core, scaled to the full rate of messages.
+    share: f64,
+    mebibytes: f64,
+}
+
+/// Each round has sizegate, HAProxy and nginx, in this order.
+fn print_row(title: &str, rounds: &[Vec<FleetCost>]) {
+    let of_rounds = |figure: &dyn Fn(&[FleetCost]) -> f64| {
+        median(rounds.iter().map(|round| figure(round)).collect())
+    };
+    let shares = (0..rounds[0].len()).map(|at| format!("{:.1}", of_rounds(&|it| it[at].share)));
+    let [haproxy, nginx] = [1, 2].map(|at| of_rounds(&|it| it[0].share / it[at].share));
+    println!(
+        "| {title} | {} | {:.2} | {:.0} |",
+        Vec::from_iter(shares).join(" | "),
+        haproxy.max(nginx),
+        of_rounds(&|it| it[0].mebibytes)
+    );
+}
+
+fn measure(site: &Site, name: &str) -> FleetCost {
+    let proxy = &site.start_proxy(name);
     let sent = &AtomicUsize::new(0);
     scope(|threads| {
         // Each thread sends until its channel closes.
@@ -54,21 +91,13 @@ fn measure(site: &Site) -> String {
         }
         sleep(WARM_UP);
 
-        let round = |_| {
-            let (began, cpu, earlier) = (Instant::now(), proxy.cpu(), sent.load(Relaxed));
-            sleep(Duration::from_secs(1));
-            let seconds = began.elapsed().as_secs_f64();
-            let messages = (sent.load(Relaxed) - earlier) as f64;
-            let share = (proxy.cpu() - cpu).as_secs_f64() / seconds;
-            (messages / seconds, 100.0 * share)
-        };
-        let (rates, shares) = (0..rounds()).map(round).collect();
-        let mebibytes = (proxy.memory() + socket_memory(site, proxy)) / f64::from(1 << 20);
-        format!(
-            "{:.0} | {:.0} | {mebibytes:.0}",
-            median(rates),
-            median(shares)
-        )
+        let (cpu, earlier) = (proxy.cpu(), sent.load(Relaxed));
+        sleep(SPAN);
+        let seconds = (sent.load(Relaxed) - earlier) as f64 / f64::from(DEVICES);
+        FleetCost {
+            share: 100.0 * (proxy.cpu() - cpu).as_secs_f64() / seconds,
+            mebibytes: (proxy.memory() + socket_memory(site, proxy)) / f64::from(1 << 20),
+        }
     })
 }
 
@@ -84,7 +113,7 @@ fn send_one_each(devices: &mut [Device], mut due: Instant, sent: &AtomicUsize) -
     due
 }
 
-/// The bytes that the kernel has allocated or reserved for the buffers of sizegate's sockets.
+/// The bytes that the kernel has allocated or reserved for the buffers of a proxy's sockets.
 fn socket_memory(site: &Site, proxy: &Proxy) -> f64 {
     let (own, broker) = (proxy.address.port(), site.broker.address().port());
     let filter = format!("sport = :{own} or dport = :{broker}");
@@ -107,3 +136,4 @@ const GAP: Duration = Duration::from_micros(1_000_000 / DEVICES as u64);
 const THREADS: u32 = 20;
 /// The time in which each device has sent its first messages.
 const WARM_UP: Duration = Duration::from_secs(3);
+const SPAN: Duration = Duration::from_secs(5);
