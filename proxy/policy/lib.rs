@@ -58,15 +58,14 @@ pub use rules::rule::{AnyRule, Group, GroupName, GroupNameError, Rule, Selector}
 pub use rules::size::SizeError;
 pub use rules::spec::{PolicySpec, UndeclaredGroup};
 pub use rules::subject::{
-    AddressSyntax, AmqpSize, Direction, Identity, PROTOCOL_SYNTAXES, VhostSource, all_syntaxes,
-    split_user,
+    AddressSyntax, AmqpSize, ByDirection, Direction, Identity, PROTOCOL_SYNTAXES, VhostSource,
+    all_syntaxes, split_user,
 };
 
 use decide::limits::OTHER;
 use decide::size_rules::SizeRules;
 use matcher::clients::{Clients, Reading};
 use matcher::rule_set::RuleSet;
-use rules::subject::Both;
 
 /// The configured limits, shared by all connections.
 #[derive(Debug)]
@@ -74,7 +73,7 @@ pub struct Policy {
     /// The groups, and the vhosts that size rules name.
     clients: Arc<Clients>,
     /// The rules for sizes.
-    sizes: Both<SizeRules>,
+    sizes: ByDirection<SizeRules>,
     /// The action on a message over its limit.
     on_oversize: OnOversize,
     /// Whether limits are enforced.
@@ -117,7 +116,7 @@ impl Policy {
         let quotas = has_quotas.then(|| Quotas::new(spec.quotas.clone(), groups));
 
         Self {
-            sizes: Both::new(|direction| {
+            sizes: ByDirection::new(|direction| {
                 let (rules, default) = spec.of(direction);
                 SizeRules::new(rules, default, Arc::clone(&clients))
             }),
@@ -158,7 +157,7 @@ impl Policy {
 
     /// The limit of messages without a rule.
     pub fn default_limit(&self, direction: Direction) -> &Limit {
-        self.sizes.get(direction).limit(None)
+        self.sizes.of(direction).limit(None)
     }
 
     /// The rules of `--deny`, if there are any.
@@ -220,7 +219,7 @@ impl Policy {
 
     /// Whether no message is ever refused or delayed: in a dry run, or without any limit.
     pub fn only_observes(&self) -> bool {
-        let is_unlimited = |&direction: &Direction| self.sizes.get(direction).is_unlimited();
+        let is_unlimited = |&direction: &Direction| self.sizes.of(direction).is_unlimited();
         self.mode == Mode::DryRun
             || Direction::ALL.iter().all(is_unlimited) && self.quotas().is_none()
     }

@@ -7,7 +7,7 @@ use super::management::ManagementNodes;
 use super::size_rules::{ApplicableRules, SizeRules};
 use crate::matcher::clients::{Labels, Reading};
 use crate::matcher::rule_set::RuleId;
-use crate::rules::subject::Both;
+use crate::rules::subject::ByDirection;
 use crate::{AddressSyntax, Direction, Identity, Limit, Mode, Policy, Selector, Verdict};
 
 /// The limits that apply to one connection.
@@ -21,9 +21,9 @@ pub struct Limits {
     /// How the addresses of the connection are interpreted.
     syntax: AddressSyntax,
     /// The limits that can apply to the client, for each direction.
-    applicable: Both<ApplicableRules>,
+    applicable: ByDirection<ApplicableRules>,
     /// The other names under which the broker may know the client, with their applicable limits.
-    others: Box<[(Alias, Both<ApplicableRules>)]>,
+    others: Box<[(Alias, ByDirection<ApplicableRules>)]>,
     /// The labels under which the client is counted.
     labels: Labels,
     /// That of the policy, unless a rule of `warn` applies.
@@ -43,7 +43,7 @@ impl Limits {
         Self {
             policy: Arc::clone(policy),
             syntax,
-            applicable: Both::new(|it| policy.sizes.get(it).applicable_to(&client, syntax)),
+            applicable: ByDirection::new(|it| policy.sizes.of(it).applicable_to(&client, syntax)),
             others: Box::default(),
             labels: client.labels(),
             mode: policy.mode(),
@@ -58,12 +58,12 @@ impl Limits {
     /// message, the smallest of the limits applies.
     pub(crate) fn or_known_as(mut self, who: &Identity<'_>) -> Self {
         let client = self.policy.clients.know(Reading::complete(*who));
-        let other = Both::new(|it| self.sizes(it).applicable_to(&client, self.syntax));
+        let other = ByDirection::new(|it| self.sizes(it).applicable_to(&client, self.syntax));
         let lower = |own: &mut ApplicableRules, other: &ApplicableRules| {
             own.floor = own.floor.min(other.floor)
         };
-        lower(&mut self.applicable.to_broker, &other.to_broker);
-        lower(&mut self.applicable.to_client, &other.to_client);
+        lower(&mut self.applicable.sent, &other.sent);
+        lower(&mut self.applicable.received, &other.received);
         self.others = self
             .others
             .into_iter()
@@ -86,7 +86,7 @@ impl Limits {
             )
         };
         self.others.iter().map(move |(_, applicable)| {
-            let all = |it| self.sizes(it).all(applicable.get(it), self.syntax);
+            let all = |it| self.sizes(it).all(applicable.of(it), self.syntax);
             let mut limits = Direction::ALL.into_iter().flat_map(all);
             limits.any(|limit| limit.rule.selectors().iter().any(is_name))
         })
@@ -162,14 +162,14 @@ impl Limits {
     /// The largest size that is allowed anywhere.
     #[inline]
     pub fn floor(&self, direction: Direction) -> u64 {
-        self.applicable.get(direction).floor
+        self.applicable.of(direction).floor
     }
 
     /// Whether the limit in this direction can depend on the address.
     #[inline]
     pub fn heeds_addresses(&self, direction: Direction) -> bool {
         let heeds =
-            |applicable: &Both<ApplicableRules>| !applicable.get(direction).scopes.is_empty();
+            |applicable: &ByDirection<ApplicableRules>| !applicable.of(direction).scopes.is_empty();
         heeds(&self.applicable) || self.others.iter().any(|(_, it)| heeds(it))
     }
 
@@ -263,8 +263,8 @@ impl Limits {
         addresses: &[&[u8]],
     ) -> (Option<RuleId>, impl Iterator<Item = RuleId>) {
         let sizes = self.sizes(direction);
-        let decide = move |applicable: &Both<ApplicableRules>| {
-            sizes.decide(applicable.get(direction), addresses, self.syntax)
+        let decide = move |applicable: &ByDirection<ApplicableRules>| {
+            sizes.decide(applicable.of(direction), addresses, self.syntax)
         };
         (
             decide(&self.applicable),
@@ -296,13 +296,13 @@ impl Limits {
     /// The limits that actually apply may all be smaller, if there is a rule for every address.
     pub fn largest(&self, direction: Direction) -> &Limit {
         self.sizes(direction)
-            .largest(self.applicable.get(direction), self.syntax)
+            .largest(self.applicable.of(direction), self.syntax)
     }
 
     /// Each limit that can apply to the client's own names.
     pub fn all(&self, direction: Direction) -> impl Iterator<Item = &Limit> {
         self.sizes(direction)
-            .all(self.applicable.get(direction), self.syntax)
+            .all(self.applicable.of(direction), self.syntax)
     }
 
     /// Whether an address takes requests to the broker itself.
@@ -336,13 +336,13 @@ impl Limits {
     pub(crate) fn scope_count(&self) -> usize {
         Direction::ALL
             .iter()
-            .map(|&direction| self.applicable.get(direction).scopes.len())
+            .map(|&direction| self.applicable.of(direction).scopes.len())
             .sum()
     }
 
     #[inline]
     fn sizes(&self, direction: Direction) -> &SizeRules {
-        self.policy.sizes.get(direction)
+        self.policy.sizes.of(direction)
     }
 }
 

@@ -10,7 +10,7 @@ use std::sync::{Arc, OnceLock};
 use crate::matcher::rule_set::{RuleId, with_ids};
 use crate::pattern::with_key;
 use crate::rules::limit::VerdictKind;
-use crate::{Direction, Limit, Limits, Policy};
+use crate::{ByDirection, Direction, Limit, Limits, Policy};
 
 /// What a rule or a default limit has done since it was configured.
 #[derive(Clone, Copy, Debug)]
@@ -57,6 +57,32 @@ impl Load {
     }
 }
 
+impl ByDirection<Load> {
+    /// The sum of both.
+    #[inline]
+    pub fn plus(self, more: Self) -> Self {
+        self.join(more, u64::saturating_add)
+    }
+
+    /// What was added after an earlier reading.
+    #[inline]
+    pub fn since(self, earlier: Self) -> Self {
+        self.join(earlier, u64::saturating_sub)
+    }
+
+    /// Combines each figure with its counterpart.
+    #[inline]
+    pub fn join(self, other: Self, join: fn(u64, u64) -> u64) -> Self {
+        Self::new(|direction| self.of(direction).join(*other.of(direction), join))
+    }
+
+    /// Both directions together.
+    #[inline]
+    pub fn total(self) -> Load {
+        self.sent.plus(self.received)
+    }
+}
+
 /// What has set a limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum SetBy {
@@ -92,7 +118,7 @@ pub struct JudgedMessage<'a> {
 impl JudgedMessage<'_> {
     /// Adds a message to the usage of the rule that has set its limit.
     pub fn count(&self) {
-        let usage = &self.limits.policy().sizes.get(self.direction).usage;
+        let usage = &self.limits.policy().sizes.of(self.direction).usage;
         // A broker may have added properties that the limit does not count, so the size can exceed it.
         let size = match self.verdict {
             VerdictKind::Allowed => self.size.min(self.limit.ceiling()),
@@ -125,7 +151,7 @@ impl Limits {
 impl Policy {
     /// Replaces the largest size of the rule with this text. With none, no known message belongs to the rule.
     pub fn restate_usage(&self, direction: Direction, rule: &str, largest: Option<u64>) {
-        let usage = &self.sizes.get(direction).usage;
+        let usage = &self.sizes.of(direction).usage;
         let rule = usage.rule_id(rule);
         let counts = usage.counts(rule);
         // The policy is in force already, so it may have judged messages of its own.
@@ -145,14 +171,14 @@ impl Policy {
     /// The limit of each rule in one direction, with the largest message that it has allowed since the last call. The
     /// default comes last.
     pub fn take_largest(&self, direction: Direction) -> impl Iterator<Item = (&Limit, u64)> {
-        let rules = self.sizes.get(direction).usage.rules();
+        let rules = self.sizes.of(direction).usage.rules();
         rules.map(|(limit, counts)| (limit, counts.untaken.swap(0, Relaxed)))
     }
 
     /// For each direction, the usage of its rules in the configured order, and then of its default.
     pub fn usage(&self) -> impl Iterator<Item = RuleUsage<'_>> {
         Direction::ALL.into_iter().flat_map(move |direction| {
-            let rules = self.sizes.get(direction).usage.rules();
+            let rules = self.sizes.of(direction).usage.rules();
             rules.map(move |(limit, entry)| {
                 let excess = entry.excess.get();
                 RuleUsage {
@@ -168,7 +194,7 @@ impl Policy {
 
     /// The largest message within the limit of the rule with this text.
     pub fn largest_passed(&self, direction: Direction, rule: &str) -> u64 {
-        let usage = &self.sizes.get(direction).usage;
+        let usage = &self.sizes.of(direction).usage;
         match usage.set_by(rule) {
             SetBy::Rule(id) => usage.counts(Some(id)).largest.load(Relaxed),
             SetBy::Default => usage.counts(None).largest.load(Relaxed),
@@ -178,14 +204,14 @@ impl Policy {
 
     /// The id of the rule with this text. A limit keeps only the text, because it may outlive its policy.
     pub fn set_by(&self, direction: Direction, rule: &str) -> SetBy {
-        self.sizes.get(direction).usage.set_by(rule)
+        self.sizes.of(direction).usage.set_by(rule)
     }
 
     /// Continues the usage of the rules that an earlier policy has too.
     pub fn inherit_usage(&self, earlier: &Self) {
         for direction in Direction::ALL {
-            let usage = &self.sizes.get(direction).usage;
-            usage.inherit(&earlier.sizes.get(direction).usage);
+            let usage = &self.sizes.of(direction).usage;
+            usage.inherit(&earlier.sizes.of(direction).usage);
         }
         if let Some((own, earlier)) = self.quotas().zip(earlier.quotas()) {
             own.inherit_usage(earlier);

@@ -89,28 +89,39 @@ pub fn split_user<'a>(who: &Identity<'a>, syntax: AddressSyntax) -> Option<Ident
 }
 
 /// One value for each direction.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Both<T> {
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub struct ByDirection<T> {
     /// The value for messages to the broker.
-    pub(crate) to_broker: T,
+    pub sent: T,
     /// The value for messages to the client.
-    pub(crate) to_client: T,
+    pub received: T,
 }
 
-impl<T> Both<T> {
-    pub(crate) fn new(mut of: impl FnMut(Direction) -> T) -> Self {
+impl<T> ByDirection<T> {
+    /// Computes the value of each direction.
+    pub fn new(mut value: impl FnMut(Direction) -> T) -> Self {
         Self {
-            to_broker: of(Direction::ToBroker),
-            to_client: of(Direction::ToClient),
+            sent: value(Direction::ToBroker),
+            received: value(Direction::ToClient),
         }
     }
 
     /// The value for a direction.
     #[inline]
-    pub(crate) fn get(&self, direction: Direction) -> &T {
+    pub fn of(&self, direction: Direction) -> &T {
         match direction {
-            Direction::ToBroker => &self.to_broker,
-            Direction::ToClient => &self.to_client,
+            Direction::ToBroker => &self.sent,
+            Direction::ToClient => &self.received,
+        }
+    }
+
+    /// The value for a direction, to be changed.
+    #[inline]
+    pub fn of_mut(&mut self, direction: Direction) -> &mut T {
+        match direction {
+            Direction::ToBroker => &mut self.sent,
+            Direction::ToClient => &mut self.received,
         }
     }
 }

@@ -28,7 +28,7 @@ fn unchanged_rules_keep_their_usage_across_reloads() {
     let second = reload(&policy(100, &[], &[]), &["user:alice=16"]);
     let rule = "--limit user:alice=16";
     let count = |policy: &Policy, verdict, size| {
-        let usage = &policy.sizes.get(ToBroker).usage;
+        let usage = &policy.sizes.of(ToBroker).usage;
         usage.count(policy.set_by(ToBroker, rule), verdict, size);
     };
     second

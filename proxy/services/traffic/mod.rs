@@ -48,10 +48,10 @@ pub(crate) use addresses::AddressLoad;
 pub(crate) use figures::Latest;
 pub(crate) use figures::histogram::SizeHistogram;
 pub(crate) use figures::history::Sums;
-pub(crate) use figures::{ByDirection, Count, Figures, Loads};
+pub(crate) use figures::{Count, Figures, Loads, join_figures};
 pub(crate) use intake::note::{COPY_FACTOR, ClientRoute, Note};
 pub(crate) use intake::sampler::{MAX_UNSAMPLED, RULE_PERIOD};
-pub(crate) use policy::Load;
+pub(crate) use policy::{ByDirection, Load};
 pub(crate) use problems::kind::ProblemKind;
 pub(crate) use problems::loops::MAX_SHARERS;
 pub(crate) use problems::{

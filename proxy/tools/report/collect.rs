@@ -26,7 +26,7 @@ use crate::services::traffic::Count;
 use crate::services::traffic::sizes::replay::Judge;
 use crate::services::traffic::{
     ByDirection, ClientRow, ClientSums, Figures, Latest, MOST_CLIENTS, MOST_MESSAGES, Note,
-    NotedMessage, Peak, Peaks, Sums,
+    NotedMessage, Peak, Peaks, Sums, join_figures,
 };
 use crate::tools::suggest::{Suggested, suggest};
 
@@ -201,7 +201,7 @@ impl Reporter<'_> {
                 .is_some_and(|(limit, is_everywhere)| is_everywhere && limit == *default)
         });
         let all = affected.fold(Figures::<Sums>::default(), |all, row| {
-            all.join(row.sums.figures, Sums::add)
+            join_figures(all, row.sums.figures, Sums::add)
         });
         all.of(direction).map(|sums| {
             let counts = Histogram::BOUNDS.into_iter().map(|limit| sums.above(limit));

@@ -75,7 +75,9 @@ pub(crate) struct Report {
     pub(crate) search: Search,
     /// The rates of all clients together.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, ts(type = "ByDirection<TrafficRate>"))]
     pub(crate) now: Option<ByDirection<TrafficRate>>,
+    #[cfg_attr(test, ts(type = "ByDirection<BusiestNow>"))]
     pub(crate) busiest_now: ByDirection<BusiestNow>,
     /// When sizegate started, in seconds since 1970. None for snapshots.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -20,7 +20,7 @@ use crate::services::names::without_signatures;
 use crate::services::traffic::Count;
 use crate::services::traffic::{
     Busiest, ClientRow, Figures, Latest, Load, LoginFigures, MAX_USERS, MOST_CLIENTS, Note, Peaks,
-    Recent, Returning, Sighting, UserSums,
+    Recent, Returning, Sighting, UserSums, join_figures,
 };
 use crate::settings::cli::counted;
 
@@ -315,7 +315,7 @@ impl Usage {
     fn of_client(row: &ClientRow) -> Self {
         Self {
             peaks: row.peaks.clone(),
-            counts: row.sums.figures.map(count),
+            counts: Figures::new(|direction| row.sums.figures.of(direction).map(count)),
             busiest: Some(row.busiest),
             recent: row.recent,
         }
@@ -337,9 +337,9 @@ impl Usage {
             more.peaks
                 .sightings()
                 .for_each(|sighting| all.peaks.add(sighting));
-            all.counts = all.counts.join(more.counts, Count::plus);
+            all.counts = join_figures(all.counts, more.counts, Count::plus);
             all.recent.loads = all.recent.loads.plus(more.recent.loads);
-            all.recent.denied = all.recent.denied.join(more.recent.denied, Load::plus);
+            all.recent.denied = join_figures(all.recent.denied, more.recent.denied, Load::plus);
             // The busiest seconds of several clients need not be the same.
             all.busiest = more.busiest.filter(|_| rows.len() == 1);
         }

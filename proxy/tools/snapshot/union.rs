@@ -21,6 +21,7 @@ use super::load::{Loader, UNDATED, count, text};
 use super::{SnapshotFile, restarts};
 use crate::services::traffic::{
     self, Busiest, ClientRow, Count, Figures, Load, ProblemKind, ProblemReport, Sums, UserSums,
+    join_figures,
 };
 use crate::settings::config::limits_file::settings_of;
 use crate::tools::report::observed::Observed;
@@ -301,7 +302,7 @@ fn add_client(row: &mut ClientRow, other: &ClientRow) {
 }
 
 fn add_user(user: &mut UserSums, other: &UserSums) {
-    user.counts = user.counts.join(other.counts, |one, other| Count {
+    user.counts = join_figures(user.counts, other.counts, |one, other| Count {
         messages: count(one.messages + other.messages),
         bytes: one.bytes.saturating_add(other.bytes),
         refused: count(one.refused + other.refused),
@@ -319,12 +320,12 @@ fn add_sums(one: Figures<Sums>, other: Figures<Sums>) -> Figures<Sums> {
             ..sums
         }
     };
-    one.join(other, add)
+    join_figures(one, other, add)
 }
 
 /// A rate applies to each node, so it has to allow the busiest second of any one node.
 fn busier(one: Busiest, other: Busiest) -> Busiest {
-    one.join(other, u64::max)
+    join_figures(one, other, u64::max)
 }
 
 /// Adds the usage of another node's rules to those of the newest snapshot. A rule that is not among those has gone.

@@ -274,7 +274,7 @@ impl<'a> ChangeTable<'a> {
         }
         Self {
             policy,
-            set: &policy.sizes.get(direction).set,
+            set: &policy.sizes.of(direction).set,
             rules,
             by_selectors,
             twins: Vec::new(),

@@ -92,7 +92,7 @@ pub fn shadowed_rules<'a>(
 ) -> Vec<ShadowedRule<'a>> {
     let mut found = Vec::new();
     for direction in Direction::ALL {
-        let (set, rules) = (&policy.sizes.get(direction).set, spec.of(direction).0);
+        let (set, rules) = (&policy.sizes.of(direction).set, spec.of(direction).0);
         found.extend(described(set, rules, syntaxes).map(|(_, it)| it));
     }
     for (kind, set) in policy.quotas().into_iter().flat_map(|it| it.kinds()) {
@@ -119,7 +119,7 @@ pub fn shadowed_rules<'a>(
 
 /// The rules for sent messages that never apply. `rules` are those from which the policy was compiled.
 pub fn shadowed_ids(policy: &Policy, rules: &[Rule], syntaxes: &[AddressSyntax]) -> Vec<RuleId> {
-    let found = find(&policy.sizes.to_broker.set, rules, syntaxes);
+    let found = find(&policy.sizes.sent.set, rules, syntaxes);
     found.into_iter().map(|it| it.id).collect()
 }
 
@@ -132,7 +132,7 @@ impl Policy {
         syntaxes: &[AddressSyntax],
     ) -> Vec<(&'a Rule, String)> {
         let of = |direction| {
-            let set = &self.sizes.get(direction).set;
+            let set = &self.sizes.of(direction).set;
             described(set, spec.of(direction).0, syntaxes).map(|(rule, it)| (rule, it.hint))
         };
         Direction::ALL.into_iter().flat_map(of).collect()

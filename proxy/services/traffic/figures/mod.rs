@@ -7,7 +7,7 @@ pub(super) mod totals;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use gate::Meter;
-use policy::{Direction, Load};
+use policy::{ByDirection, Direction, Load};
 use serde::{Deserialize, Serialize};
 
 use self::histogram::plausible;
@@ -15,13 +15,6 @@ use self::history::{Period, Sums};
 
 /// A value for each direction, for the last hour and for the last day.
 pub(crate) type Figures<T> = ByDirection<Latest<T>>;
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(ts_rs::TS))]
-pub(crate) struct ByDirection<T> {
-    pub(crate) sent: T,
-    pub(crate) received: T,
-}
 
 /// A value for the last hour and one for the last day.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,7 +55,8 @@ pub(super) struct SharedLoad {
     bytes: AtomicU64,
 }
 
-pub(super) type SharedLoads = ByDirection<SharedLoad>;
+#[derive(Debug, Default)]
+pub(super) struct SharedLoads(ByDirection<SharedLoad>);
 
 impl SharedLoad {
     pub(super) fn add(&self, more: Load) {
@@ -94,59 +88,40 @@ impl SharedLoads {
     pub(super) fn add(&self, more: Loads) {
         for direction in Direction::ALL {
             if more.of(direction).messages > 0 {
-                self.of(direction).add(*more.of(direction));
+                self.0.of(direction).add(*more.of(direction));
             }
         }
     }
 
     pub(super) fn read(&self) -> Loads {
-        Loads::new(|direction| self.of(direction).read())
+        Loads::new(|direction| self.0.of(direction).read())
     }
 
     pub(super) fn take(&self) -> Loads {
-        Loads::new(|direction| self.of(direction).take())
+        Loads::new(|direction| self.0.of(direction).take())
     }
 }
 
-impl Loads {
-    pub(super) fn of_sums(sums: [Sums; 2]) -> Self {
-        let [sent, received] = sums.map(|it| Load {
-            messages: it.messages(),
-            bytes: it.bytes,
-        });
-        Self { sent, received }
-    }
+pub(super) fn loads_of_sums(sums: [Sums; 2]) -> Loads {
+    let [sent, received] = sums.map(|it| Load {
+        messages: it.messages(),
+        bytes: it.bytes,
+    });
+    Loads { sent, received }
+}
 
-    pub(super) fn of_turn(meter: &Meter) -> Self {
-        let [sent, received] = &meter.messages;
-        let [sent_sizes, received_sizes] = &meter.sizes;
-        Self {
-            sent: Load {
-                messages: sent.iter().sum(),
-                bytes: plausible(sent_sizes.sum),
-            },
-            received: Load {
-                messages: received.iter().sum(),
-                bytes: plausible(received_sizes.sum),
-            },
-        }
-    }
-
-    pub(super) fn at_least(self, other: Self) -> Self {
-        Self::new(|direction| self.of(direction).join(*other.of(direction), u64::max))
-    }
-
-    pub(crate) fn plus(self, more: Self) -> Self {
-        Self::new(|it| self.of(it).join(*more.of(it), u64::saturating_add))
-    }
-
-    pub(crate) fn since(self, earlier: Self) -> Self {
-        Self::new(|it| self.of(it).join(*earlier.of(it), u64::saturating_sub))
-    }
-
-    /// Both directions together.
-    pub(super) fn total(self) -> Load {
-        self.sent.join(self.received, u64::saturating_add)
+pub(super) fn loads_of_turn(meter: &Meter) -> Loads {
+    let [sent, received] = &meter.messages;
+    let [sent_sizes, received_sizes] = &meter.sizes;
+    Loads {
+        sent: Load {
+            messages: sent.iter().sum(),
+            bytes: plausible(sent_sizes.sum),
+        },
+        received: Load {
+            messages: received.iter().sum(),
+            bytes: plausible(received_sizes.sum),
+        },
     }
 }
 
@@ -180,44 +155,18 @@ impl<T> Latest<T> {
     }
 }
 
-impl<T> ByDirection<T> {
-    pub(crate) fn new(value: impl Fn(Direction) -> T) -> Self {
-        Self {
-            sent: value(Direction::ToBroker),
-            received: value(Direction::ToClient),
-        }
-    }
-
-    #[inline]
-    pub(crate) fn of(&self, direction: Direction) -> &T {
-        match direction {
-            Direction::ToBroker => &self.sent,
-            Direction::ToClient => &self.received,
-        }
-    }
-
-    #[inline]
-    pub(crate) fn of_mut(&mut self, direction: Direction) -> &mut T {
-        match direction {
-            Direction::ToBroker => &mut self.sent,
-            Direction::ToClient => &mut self.received,
-        }
-    }
-}
-
-impl<T: Copy> Figures<T> {
-    pub(crate) fn map<S>(self, convert: impl Fn(T) -> S) -> Figures<S> {
-        Figures::new(|direction| self.of(direction).map(&convert))
-    }
-
-    /// Combines each figure with its counterpart.
-    pub(crate) fn join(self, other: Self, join: impl Fn(T, T) -> T) -> Self {
-        Self::new(|direction| {
-            let (own, other) = (self.of(direction), other.of(direction));
-            Latest {
-                hour: join(own.hour, other.hour),
-                day: join(own.day, other.day),
-            }
+/// Combines each figure with its counterpart.
+pub(crate) fn join_figures<T: Copy>(
+    one: Figures<T>,
+    other: Figures<T>,
+    join: impl Fn(T, T) -> T,
+) -> Figures<T> {
+    Figures::new(|direction| {
+        Latest::new(|period| {
+            join(
+                *one.of(direction).of(period),
+                *other.of(direction).of(period),
+            )
         })
-    }
+    })
 }

@@ -7,9 +7,8 @@ use gate::Histogram;
 use policy::Direction;
 use tokio::time::Instant;
 
-use super::ByDirection;
 use super::history::{History, Period, Sums, SumsHistory};
-use crate::services::traffic::{Figures, Load, Loads};
+use crate::services::traffic::{ByDirection, Figures, Load, Loads};
 
 #[derive(Debug, Default)]
 pub(crate) struct Totals {

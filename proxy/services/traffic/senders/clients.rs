@@ -30,8 +30,9 @@ use crate::services::hashed::KeyedHasher;
 use crate::services::names::{ClientKey, ConnectionFields};
 use crate::services::traffic::figures::histogram::plausible;
 use crate::services::traffic::figures::history::{Period, Sums, SumsHistory, may_cover};
+use crate::services::traffic::figures::{loads_of_sums, loads_of_turn};
 use crate::services::traffic::timeline::{Party, Ranked, Visitors};
-use crate::services::traffic::{ConnectionTraffic, Figures, Loads, Note, Peaks, Sighting, lock};
+use crate::services::traffic::{ConnectionTraffic, Figures, Note, Peaks, Sighting, lock};
 
 /// What a connection knows about the counters of its client.
 #[derive(Clone, Copy, Debug, Default)]
@@ -207,7 +208,7 @@ impl ListedClients {
         meter: &Meter,
         fields: &ConnectionFields<'_>,
     ) -> RowState {
-        let loads = Loads::of_turn(meter);
+        let loads = loads_of_turn(meter);
         let denied = connection.denied();
         let presence = connection.open.as_ref().map(|open| &open.client);
         // A large message gives its client a chance at its head already, so that the row gets its sample.
@@ -435,21 +436,19 @@ impl ListedClients {
     fn reading(&self, listed: &ListedClient) -> RowReading {
         let counters = self.counters_at(listed.index);
         RowReading {
-            all: Loads::of_sums(counters.sums()),
+            all: loads_of_sums(counters.sums()),
             denied: counters.denied.read(),
         }
     }
 
     fn weight(&self, listed: &ListedClient) -> Weight {
         let counters = self.counters_at(listed.index);
-        listed
-            .handicap
-            .plus(Loads::of_sums(counters.sums()).total())
+        listed.handicap.plus(loads_of_sums(counters.sums()).total())
     }
 
     fn claim(&self, listed: &ListedClient) -> RowClaim {
         let counters = self.counters_at(listed.index);
-        let counted = Loads::of_sums(counters.sums()).total();
+        let counted = loads_of_sums(counters.sums()).total();
         let weight = listed.handicap.plus(counted);
         let [largest_sent, _] = lock(&counters.peaks).sizes();
         let presence = listed.presence.as_deref();

@@ -157,7 +157,7 @@ impl Ranked {
             if let Party::User(name) = user
                 && let Some(sum) = sums.remove(name.as_str())
             {
-                *loads = loads.at_least(sum);
+                *loads = loads.join(sum, u64::max);
             }
         }
         for (name, sum) in sums {

@@ -19,6 +19,7 @@ pub(super) use visitors::{Visit, Visitors};
 
 use self::clock::WallClock;
 use super::figures::history::{Period, Sums};
+use super::figures::loads_of_sums;
 use super::senders::row_history::LastSeconds;
 use super::{ByDirection, Count, Latest, Loads};
 
@@ -84,7 +85,7 @@ pub(super) struct TotalsReading {
 
 impl TotalsReading {
     fn forwarded(&self) -> Loads {
-        Loads::of_sums(self.sums).since(self.denied)
+        loads_of_sums(self.sums).since(self.denied)
     }
 }
 

@@ -70,8 +70,8 @@ export type BusyLists = {
 };
 
 export type ByDirection<T> = {
-  sent: T;
   received: T;
+  sent: T;
 };
 
 export type ClientName = {

@@ -9,10 +9,12 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::{env, fs};
 
-use policy::Load;
+use policy::{ByDirection, Load};
+use serde::Serialize;
 use ts_rs::{Config, TS, TypeVisitor};
 
 use crate::tools::report::attention::Attention;
+use crate::tools::report::busiest::BusiestNow;
 use crate::tools::report::{AddressReport, GroupDirection, GroupReport, Report};
 
 #[test]
@@ -46,7 +48,9 @@ fn generate() -> String {
         by_name: BTreeMap::new(),
     };
     types.visit::<Report>();
-    types.add_load();
+    types.visit::<BusiestNow>();
+    types.add_foreign("Load", Load::default(), "number");
+    types.add_foreign("ByDirection<T>", ByDirection::<u64>::default(), "T");
 
     let selector = types.visit_flattened(|row: &GroupReport| &row.selector);
     let rate = types.visit_flattened(|way: &GroupDirection| &way.now);
@@ -93,12 +97,12 @@ impl TypeVisitor for Declarations {
 
 impl Declarations {
     /// The policy crate does not know ts-rs, so the keys come from a serialized value.
-    fn add_load(&mut self) {
-        let json = serde_json::to_string(&Load::default()).unwrap();
+    fn add_foreign(&mut self, name: &str, value: impl Serialize, field_type: &str) {
+        let json = serde_json::to_string(&value).unwrap();
         let keys = serde_json::from_str::<BTreeMap<String, u64>>(&json).unwrap();
-        let fields = String::from_iter(keys.keys().map(|key| format!("{key}: number, ")));
-        let declaration = laid_out(&format!("type Load = {{ {fields}}};"));
-        self.by_name.insert("Load".to_owned(), declaration);
+        let fields = String::from_iter(keys.keys().map(|key| format!("{key}: {field_type}, ")));
+        let declaration = laid_out(&format!("type {name} = {{ {fields}}};"));
+        self.by_name.insert(name.to_owned(), declaration);
     }
 
     /// Declares the type of a flattened field, and returns its name. The closure only selects that type.
