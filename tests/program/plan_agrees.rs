@@ -3,13 +3,17 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
+use std::net::{Ipv4Addr, SocketAddr};
 
 use data_encoding::BASE64URL_NOPAD;
+use socket2::{Domain, Socket, Type};
 
+use crate::generate::Valid;
 use crate::snapshot::{run, save_snapshot};
 use crate::support::amqp091::{self, Message};
 use crate::support::mqtt::{Connect, Version, sized_publish};
-use crate::support::{Conversation, From, greeting, message};
+use crate::support::{AsClient, Certificates, Conversation, From, Peer, greeting, message};
+use crate::tls::SERVER;
 
 #[test]
 fn a_rule_that_plan_passes_restrains_no_client_of_mqtt() {
@@ -25,14 +29,8 @@ fn a_rule_that_plan_passes_restrains_no_client_of_mqtt() {
         (Some("prod:alice"), Some(&token)),
         (Some("prod:bobA1b2C3d4E5f6G7h8I9j0K1l2"), None),
     ] {
-        let connect = Connect {
-            user,
-            password,
-            ..Connect::new(Version::V5, "c")
-        };
-        let mut login = greeting("mqtt");
-        login[0].1 = connect.encode();
-        check(&login, &sized_publish(Version::V5, 0, "t", SIZE));
+        let message = sized_publish(Version::V5, 0, "t", SIZE);
+        check(&mqtt_login(user, password), &message);
     }
 }
 
@@ -56,25 +54,122 @@ fn a_rule_that_plan_passes_restrains_no_client_of_amqp() {
         check(&greeting("amqp091"), &frames);
         if fillers == 0 {
             let trial = "--dry-run\n--limit user:alice=1Ki";
-            check_after(trial, &greeting("amqp091"), &frames);
+            check_after(trial, &DIRECT, &greeting("amqp091"), &frames);
         }
     }
 }
 
+#[test]
+fn a_rule_that_plan_passes_restrains_no_client_with_a_certificate() {
+    let certificates = Certificates::new();
+    certificates.client("bob", "CN=bob,O=Acme", Valid::Now);
+    let config = AsClient::with(&certificates, "bob").config();
+    let route = Route {
+        flags: &certificates.flags(&[&SERVER[..], &["--tls-client-ca", "@ca.crt"]].concat()),
+        connect: &|node| node.connect().secure(config.clone(), "localhost").unwrap(),
+        selectors: &[
+            "user:CN=bob",
+            "user:CN=bob*",
+            "user:*O=Acme",
+            "vhost:localhost",
+        ],
+    };
+
+    for user in [None, Some("alice")] {
+        let message = sized_publish(Version::V5, 0, "t", SIZE);
+        check_after("", &route, &mqtt_login(user, None), &message);
+    }
+    for protocol in ["amqp091", "amqp10"] {
+        check_after("", &route, &greeting(protocol), &message(protocol, 0, SIZE));
+    }
+}
+
+#[test]
+fn a_rule_that_plan_passes_restrains_no_client_behind_a_proxy() {
+    check_behind(Ipv4Addr::LOCALHOST, "198.51.100.7");
+}
+
+#[test]
+fn a_rule_that_plan_passes_restrains_no_local_client_of_a_remote_proxy() {
+    // To sizegate, any address but a loopback address is that of another host.
+    let interfaces = nix::ifaddrs::getifaddrs().unwrap();
+    let mut own = interfaces.filter_map(|it| Some(it.address?.as_sockaddr_in()?.ip()));
+    let balancer = own.find(|ip| !ip.is_loopback());
+    check_behind(
+        balancer.expect("this host has an IPv4 address"),
+        "127.0.0.1",
+    );
+}
+
+/// Tries a client whose PROXY header names `source`, and comes from this host's address `balancer`.
+fn check_behind(balancer: Ipv4Addr, source: &str) {
+    let connect = |node: &Conversation| {
+        let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
+        socket
+            .bind(&SocketAddr::from((balancer, 0)).into())
+            .unwrap();
+        socket.connect(&node.sidecar.listen().into()).unwrap();
+        let mut client = Peer::new(socket.into(), "client");
+        client.send(format!("PROXY TCP4 {source} 127.0.0.1 1000 2000\r\n"));
+        client
+    };
+    let proxies = format!("--proxy-protocol-from={balancer}/32");
+
+    for flags in [&[&*proxies][..], &[&proxies, "--local-user=guest"]] {
+        let route = Route {
+            flags,
+            connect: &connect,
+            selectors: &[&format!("peer:{balancer}"), &format!("peer:{source}")],
+        };
+        let login = mqtt_login(Some("alice"), Some("secret"));
+        check_after(
+            "",
+            &route,
+            &login,
+            &sized_publish(Version::V5, 0, "t", SIZE),
+        );
+    }
+}
+
+/// How a client reaches sizegate.
+struct Route<'a> {
+    flags: &'a [&'a str],
+    connect: &'a dyn Fn(&Conversation) -> Peer,
+    /// The selectors for the names that this route may give to a client.
+    selectors: &'a [&'a str],
+}
+
+const DIRECT: Route<'_> = Route {
+    flags: &[],
+    connect: &Conversation::connect,
+    selectors: &[],
+};
+
+fn mqtt_login(user: Option<&str>, password: Option<&str>) -> Vec<(From, Vec<u8>)> {
+    let connect = Connect {
+        user,
+        password,
+        ..Connect::new(Version::V5, "c")
+    };
+    let mut login = greeting("mqtt");
+    login[0].1 = connect.encode();
+    login
+}
+
 /// Tries each selector, and some pairs, against one login with one message.
 fn check(login: &[(From, Vec<u8>)], message: &[u8]) {
-    check_after("", login, message);
+    check_after("", &DIRECT, login, message);
 }
 
 /// The message is first seen under these further `limits`.
-fn check_after(limits: &str, login: &[(From, Vec<u8>)], message: &[u8]) {
+fn check_after(limits: &str, route: &Route<'_>, login: &[(From, Vec<u8>)], message: &[u8]) {
     let folder = tempfile::tempdir().unwrap();
     let (folder, file) = (folder.path(), folder.path().join("limits"));
     fs::write(&file, format!("{GROUP}\n{limits}")).unwrap();
     let flag = format!("--limits-file={}", file.display());
-    let node = Conversation::start(&["--max-message-size=1Mi", &flag]);
+    let node = Conversation::start(&[&["--max-message-size=1Mi", &flag], route.flags].concat());
     let send = |line: &str| {
-        let (mut client, broker) = node.play(login);
+        let (mut client, broker) = node.play_as((route.connect)(&node), login);
         client.send(message);
         broker.unwrap().expect(message, line);
     };
@@ -83,7 +178,7 @@ fn check_after(limits: &str, login: &[(From, Vec<u8>)], message: &[u8]) {
     save_snapshot(&node, &folder.join("node"));
 
     let mut passed = 0;
-    for line in lines((&login[0].1, message.len())) {
+    for line in lines((&login[0].1, message.len()), route.selectors) {
         fs::write(folder.join("new"), format!("{GROUP}\n{line}")).unwrap();
         let output = run(folder, &["plan", "new", "--from", "node"]);
         if output.status.code() == Some(2) {
@@ -103,7 +198,8 @@ fn check_after(limits: &str, login: &[(From, Vec<u8>)], message: &[u8]) {
 }
 
 /// A size limit for each selector, the same for seeded pairs, and each other kind of rule for a seeded selector.
-fn lines(seed: impl Hash + Copy) -> BTreeSet<String> {
+/// The selectors of a route are tried in each kind of rule.
+fn lines(seed: impl Hash + Copy, of_route: &[&str]) -> BTreeSet<String> {
     let pick = |salt: usize| {
         let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one((seed, salt));
         SELECTORS[hash as usize % SELECTORS.len()]
@@ -112,13 +208,14 @@ fn lines(seed: impl Hash + Copy) -> BTreeSet<String> {
 
     let pairs = (0..4).map(|number| [pick(number), pick(number + 10)]);
     let pairs = pairs.filter(|[first, second]| kind(first) != kind(second));
-    let selectors = SELECTORS.map(String::from).into_iter();
+    let selectors = SELECTORS.iter().chain(of_route).map(ToString::to_string);
     let selectors = selectors.chain(pairs.map(|pair| pair.join(",")));
     let mut lines = BTreeSet::from_iter(selectors.map(|it| format!("--limit {it}=1Ki")));
 
     let mut for_clients = (20..).map(pick).filter(|it| kind(it) != Some("address"));
     for rule in ["--deny {}", "--rate {}=1Ki/1h", "--connections {}=1"] {
         lines.insert(rule.replace("{}", for_clients.next().unwrap()));
+        lines.extend(of_route.iter().map(|selector| rule.replace("{}", selector)));
     }
     lines.insert("--rate 1Ki/1h".to_owned());
     lines

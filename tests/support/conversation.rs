@@ -140,7 +140,12 @@ impl Conversation {
 
     /// Sends these bytes in order, each after the other side has received the ones before.
     pub fn play(&self, steps: &[(From, Vec<u8>)]) -> (Peer, Option<Peer>) {
-        let (mut client, mut broker) = (self.connect(), None);
+        self.play_as(self.connect(), steps)
+    }
+
+    /// Plays these steps with a client that has connected already.
+    pub fn play_as(&self, mut client: Peer, steps: &[(From, Vec<u8>)]) -> (Peer, Option<Peer>) {
+        let mut broker = None;
         for (from, bytes) in steps {
             if *from == From::Client {
                 client.send(bytes);

@@ -15,7 +15,7 @@ use crate::support::mqtt::{Connect, Version};
 use crate::support::{AsClient, Certificates, Conversation, Peer};
 
 /// TLS with clients.
-const SERVER: [&str; 4] = ["--tls-cert", "@server.crt", "--tls-key", "@server.key"];
+pub const SERVER: [&str; 4] = ["--tls-cert", "@server.crt", "--tls-key", "@server.key"];
 /// TLS with the broker.
 const BROKER: [&str; 3] = ["--upstream-tls", "--upstream-tls-ca", "@ca.crt"];
 
