@@ -193,6 +193,13 @@ impl Writer<'_> {
             self.end.push(format!("{REMARK} {REMINDER}"));
         }
 
+        if let Some((target, message)) = revision.doubt() {
+            self.warnings.push(format!(
+                "{REMARK} WARNING: {} may refuse {} bytes to {:?}, because it may match a name that is not recorded, such as a routing key in CC or BCC.",
+                selectors_text(revision.selectors(target)), message.size, message.address
+            ));
+        }
+
         for rule in &self.revision.abandoned {
             self.end.push(format!(
                 "{REMARK} The default has risen instead of a rule for {rule}, which would outrank your rules."

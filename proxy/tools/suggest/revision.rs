@@ -18,7 +18,10 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use policy::{Direction, KeeperRule, Policy, RuleId, RulesInForce, Selector, all_syntaxes};
+use policy::{
+    Direction, KeeperRule, KindSet, Policy, RuleId, RulesInForce, Selector, VerdictKind,
+    all_syntaxes,
+};
 
 use super::ceilings::ceilings;
 use super::observations::{Observation, observe};
@@ -26,7 +29,7 @@ use super::outliers::is_large;
 use super::selectors::{self, Selectors};
 use super::trial::Trial;
 use super::wishes::{LimitChange, Wish, wishes};
-use crate::services::traffic::{SizeClass, with_room};
+use crate::services::traffic::{Note, SizeClass, with_room};
 use crate::tools::shared::draft::{SendRules, selectors_text};
 
 /// The changes to the limits in force.
@@ -286,25 +289,63 @@ impl<'a> Revision<'a> {
             .collect()
     }
 
-    /// The largest message that a rule in force may have without that being known, because its class has lost names.
+    /// The largest message that a rule in force may have without that being known, because its class lacks names.
     fn hidden_need(&self, target: Target) -> u64 {
-        let hides_name = |class: &SizeClass, selector: &Selector| match selector {
-            // A class that has lost one of these is shared.
-            Selector::Address(_) | Selector::User(_) | Selector::Group(_) | Selector::Vhost(_) => {
-                false
+        let hides = |it: &&Observation<'_>| match it.is_wanted {
+            true => it.class.is_shared() || self.compares_other_than(target, it.class.known),
+            // It may look oversized only because its real rule is unknown.
+            false => {
+                it.class.largest.verdict == VerdictKind::Allowed
+                    && self.may_match_unseen(target, it.class)
             }
-            _ => !class.known.has(selector.kind()),
         };
-        let hides = |class: &SizeClass| {
-            class.is_shared()
-                || self
-                    .selectors(target)
-                    .iter()
-                    .any(|it| hides_name(class, it))
-        };
-        self.wanted()
-            .find(|it| hides(it.class))
+        self.observations
+            .iter()
+            .find(hides)
             .map_or(0, Observation::size)
+    }
+
+    /// A rule that may refuse a forwarded message by a name that is not recorded, and that message.
+    pub(super) fn doubt(&self) -> Option<(Target, &Note)> {
+        let lacks_names = |class: &&SizeClass| !class.largest.known() != KindSet::default();
+        let unclear = Vec::from_iter(
+            self.observations
+                .iter()
+                .map(|it| it.class)
+                .filter(lacks_names),
+        );
+
+        let in_force = (0..self.configured.rules.len()).map(|at| Target::InForce(RuleId::at(at)));
+        in_force
+            .chain(self.added().map(|(target, _)| target))
+            .find_map(|target| {
+                let size = self.size(target);
+                let is_changed =
+                    matches!(target, Target::Added(_)) || size != self.old_size(target);
+                let mut larger = unclear
+                    .iter()
+                    .take_while(|it| (1..it.largest.size).contains(&size));
+                let doubted = larger.find(|class| {
+                    let is_open = match class.largest.verdict {
+                        VerdictKind::Allowed => is_changed,
+                        VerdictKind::WouldDeny => true,
+                        VerdictKind::Denied => false,
+                    };
+                    is_open && self.may_match_unseen(target, class)
+                })?;
+                Some((target, &*doubted.largest))
+            })
+    }
+
+    /// Whether a rule has a kind of selector whose name the note of a sent message lacks.
+    fn may_match_unseen(&self, target: Target, class: &SizeClass) -> bool {
+        let note = &class.largest;
+        note.direction == Direction::ToBroker && self.compares_other_than(target, note.known())
+    }
+
+    fn compares_other_than(&self, target: Target, kinds: KindSet) -> bool {
+        let mut selectors = self.selectors(target).iter();
+        selectors.any(|selector| !kinds.has(selector.kind()))
     }
 
     fn wanted_size(&self, target: Target) -> u64 {

@@ -7,7 +7,7 @@ use policy::{ClientNames, Direction, Identity, Mode, Policy, RuleLabel, RuleUsag
 
 use super::{Check, CheckTopic, Status};
 use crate::services::names::without_signatures;
-use crate::services::traffic::SizeClass;
+use crate::services::traffic::{Note, SizeClass};
 use crate::settings::cli::counted;
 use crate::tools::shared::draft::size_text;
 
@@ -29,6 +29,7 @@ pub(super) fn checks(policy: &Arc<Policy>, classes: &[SizeClass]) -> Vec<Check> 
         }
         None => [enforced]
             .into_iter()
+            .chain(unjudged(policy, &rules))
             .chain(exemptions(rules))
             .chain(warnings(policy))
             .collect(),
@@ -113,6 +114,16 @@ fn enforcement(policy: &Policy, default: &RuleUsage<'_>, rules: &[RuleUsage<'_>]
             size_text(size)
         )),
     }
+}
+
+/// A doubt about a rule that no note can match. It may lift the limit for all clients, or exceed the broker's.
+fn unjudged(policy: &Policy, rules: &[RuleUsage<'_>]) -> Option<Check> {
+    let mut labels = rules
+        .iter()
+        .map(|it| &it.limit.rule)
+        .chain(policy.warning_rules());
+    let rule = without_signatures(labels.find(|it| Note::lacks_kind_of(it))?);
+    Some(CheckTopic::Limits.unknown(format!("{rule} may match a name that is not recorded")))
 }
 
 /// A note if some rules lift the limit.

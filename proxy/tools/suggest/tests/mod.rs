@@ -1,4 +1,5 @@
 mod forecast;
+mod unrecorded;
 
 use std::path::PathBuf;
 
@@ -16,7 +17,7 @@ use crate::tools::report::observed::Observed;
 use crate::tools::shared::draft::IDLE;
 
 /// A sizegate with a limits file, whose clients all write addresses in one way. A sender is `USER@CLIENT`. It
-/// receives the messages with the address [`RECEIVED`].
+/// receives the messages with the address [`RECEIVED`]. A message to `A CC B` goes to A, and gets the limit of B.
 pub(super) struct Site {
     file: tempfile::NamedTempFile,
     config: Config,
@@ -93,7 +94,9 @@ impl Site {
     fn send(&self, traffic: &Traffic, (sender, address, size): &Message) -> bool {
         let ((fields, limits), connection) = (self.client(sender), &mut Default::default());
         traffic.meter(connection);
-        let mut message = judged(&limits, address, *size);
+        let (address, copy) = address.split_once(" CC ").unwrap_or((address, ""));
+        let mut message = judged(&limits, if copy.is_empty() { address } else { copy }, *size);
+        (message.address, message.has_copies) = (address.as_bytes(), !copy.is_empty());
         if address == RECEIVED {
             (message.direction, message.verdict) =
                 (policy::Direction::ToClient, VerdictKind::Allowed);
