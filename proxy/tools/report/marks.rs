@@ -214,7 +214,7 @@ pub(crate) const WITHHELD: &str =
 const MASKED: &str =
     "A name that may be a token is shown only by its start, so search for that start.";
 const IDLE: &str = "A connected client is not listed until it has had a message; see --debug-for.";
-const SAMPLED: &str =
+pub(crate) const SAMPLED: &str =
     "Messages of up to 8 KiB are only sampled, so a rare address may have no row.";
 /// Stands for the users of a row that several share.
 pub(super) const MANY_USERS: &str = "(many users)";

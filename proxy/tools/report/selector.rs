@@ -156,7 +156,7 @@ fn vhost_names(note: &Note, mqtt_vhost: VhostSource) -> impl Iterator<Item = &st
         .chain(further.filter(move |_| has_several))
 }
 
-/// What to do without a selector. `top/page/details.js` has the same words.
+/// What to do without a selector.
 pub(crate) const INSTEAD: &str =
     "Use another name, a pattern with * or its IP address, and check the rule with sizegate plan.";
 const NO_ID: &str =

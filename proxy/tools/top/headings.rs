@@ -1,5 +1,9 @@
 //! The headings and marks of `sizegate top`, and what they mean. `tables` chooses the columns and fills them.
+//!
+//! The page gets those that it shares with the terminal from here, in its generated `vocabulary.js`.
 
+use crate::services::traffic::ProblemKind;
+use crate::tools::report::marks::NO_USER;
 use crate::tools::shared::text::Heading;
 
 pub(super) const LARGEST: Heading = Heading::number("Largest");
@@ -52,6 +56,31 @@ pub(super) const PROBLEM: Heading = Heading::text("Problem");
 pub(super) const DETAIL: Heading = Heading::text("Detail");
 pub(super) const DIRECTION: Heading = Heading::text("Direction");
 
+/// Follows the name of a user whose clients share an entry.
+pub(super) const SEVERAL: &str = " (several clients)";
+/// Follows the latest client id of a problem.
+pub(super) const SEVERAL_IDS: &str = " (several ids)";
+pub(super) const REPEATED: &str = "refused; same message again?";
+pub(super) const INCOMPLETE: &str = "A table was full, so these figures may be too low.";
+pub(super) const ONLY_SIMILAR: &str = "These rows are only similar or related.";
+pub(super) const ALL_CLEAR: &str = "Nothing needs attention";
+
+/// The kinds of problems with which no client can log in. Their age is the time since they began.
+pub(super) const OUTAGES: [ProblemKind; 2] = [
+    ProblemKind::BrokerUnreachable,
+    ProblemKind::LoginsUnanswered,
+];
+
+/// The labels of `sizegate_throttled_total` that are no plain words.
+pub(super) const EVENT_TEXTS: [(&str, &str); 6] = [
+    ("would-delay", "would be delayed"),
+    ("would-hold", "would be held"),
+    ("full", "with a full read-ahead"),
+    ("would-fill", "would fill the read-ahead"),
+    ("closed", "closed after a hold"),
+    ("ended-delayed", "ended while delayed"),
+];
+
 /// Each row fits a line of 80 characters.
 #[rustfmt::skip]
 const MEANINGS: [(&[Heading], &str); 15] = [
@@ -82,7 +111,7 @@ const MARKS: [(&str, &str); 10] = [
     ("-", "no such message in this time"),
     ("<1%", "a share of all sent messages and bytes that is too small to estimate"),
     ("cam/…", "several addresses with this beginning, or a name that is cut"),
-    ("(no user)", "no user name; (unverified user) is one that no broker has checked"),
+    (NO_USER, "no user name; (unverified user) is one that no broker has checked"),
     ("Ki, Mi, k, M", "1024 and 1024² bytes, a thousand and a million; all rounded up"),
 ];
 

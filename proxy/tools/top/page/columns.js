@@ -7,6 +7,7 @@ import { joined, note, quiet, tag } from "./dom.js";
 import { isExact, isFiltered } from "./filter.js";
 import { cellOf } from "./table.js";
 import { clientLink, nameLink, partyLink, view } from "./view.js";
+import { HEADINGS, MEANINGS, WORDS } from "./vocabulary.js";
 import { ago, byteRate, bytes, capitalized, clientText, count, counted, limitText, listed, messageRate, period, sizeBeside } from "./words.js";
 
 /** @type {Column<{age_seconds?: number}>} */
@@ -20,7 +21,7 @@ export const WHEN = {
 
 /** @type {Column<{size?: number, limit?: number}>} */
 export const SIZE = {
-  heading: "Size",
+  heading: HEADINGS.SIZE,
   meaning: "The size of the message, or of the largest of several. Sizes are rounded up, and 1 KiB is 1,024 bytes.",
   value: row => row.size ?? 0,
   cell: row => row.size ? tag("span", { title: `${count(row.size)} bytes` }, sizeBeside(row.size, row.limit)) : "–",
@@ -28,7 +29,7 @@ export const SIZE = {
 
 /** @type {Column<{limit?: number}>} */
 export const LIMIT = {
-  heading: "Limit",
+  heading: HEADINGS.LIMIT,
   meaning: "The limit of that message. 1 MiB is 1,048,576 bytes, and 1 MB is 1,000,000.",
   value: row => row.limit || Number.MAX_VALUE,
   cell: row => row.limit === undefined ? "–" : limitText(row.limit),
@@ -36,7 +37,7 @@ export const LIMIT = {
 
 /** @type {Column<{rule?: string, outdated?: string}>} */
 export const RULE = {
-  heading: "Rule",
+  heading: HEADINGS.RULE,
   meaning: "The flag that sets the limit. --max-message-size and --max-receive-size are the defaults.",
   value: row => row.rule ?? "",
   cell: ({ rule, outdated }) => rule && [nameLink("rule", rule), outdated && outdated !== "ended" && quiet(` (${outdated})`)],
@@ -45,7 +46,7 @@ export const RULE = {
 
 /** @type {Column<{address: string}>} */
 export const ADDRESS = {
-  heading: "Address",
+  heading: HEADINGS.ADDRESS,
   meaning: "The topic, queue or exchange. A final … stands for several addresses, or for the rest of a long one.",
   value: row => row.address,
   cell: row => nameLink("address", row.address),
@@ -54,18 +55,18 @@ export const ADDRESS = {
 
 /** @type {Column<{vhosts?: string[], vhost?: string | null}>} */
 export const VHOST = {
-  heading: "Vhost",
+  heading: HEADINGS.VHOST,
   meaning: "The virtual host at the broker.",
   value: row => row.vhost ?? listed(row.vhosts ?? []),
 };
 
 /** @type {Column<{peer: string | null}>} */
-export const PEER = { heading: "From", meaning: "The IP address of the latest client.", value: row => row.peer ?? "" };
+export const PEER = { heading: HEADINGS.FROM, meaning: "The IP address of the latest client.", value: row => row.peer ?? "" };
 
 /** @type {Column<Address>} */
 export const SENDERS = {
   heading: "Known senders",
-  meaning: "Up to five clients that have sent to this address. There may be others.",
+  meaning: `${MEANINGS.SENDERS} Up to five are listed.`,
   value: row => row.senders.map(clientText).join(", "),
   cell: row => joined(row.senders.map(clientLink)),
   layout: "prose",
@@ -79,7 +80,7 @@ export const SENDERS = {
 
 /** @type {Column<Peak>} */
 export const LARGEST = {
-  heading: "Largest",
+  heading: HEADINGS.LARGEST,
   meaning: "The largest message, rounded up, with its age if that is over an hour. ≥ marks one from a sample, and – means no such message.",
   value: row => row.largest,
   cell: ({ largest, limit, largest_age_seconds: age, largest_is_lower_bound: isBound }) =>
@@ -89,7 +90,7 @@ export const LARGEST = {
 /** @type {Column<Peak>} */
 export const SHARE = {
   heading: "Of its limit",
-  meaning: "The largest message as a share of its limit. Sort by it to see who will reach a limit next.",
+  meaning: `${MEANINGS.SHARE} Sort by it to see who will reach a limit next.`,
   value: row => row.limit_percent ?? -1,
   cell: ({ limit, limit_percent: percent, standing, largest_is_lower_bound: isBound }) => {
     if (percent === undefined) return quiet(limit ? `limit ${limitText(limit)}` : "no limit");
@@ -120,18 +121,22 @@ export const estimate = (figure, text) => figure === undefined ? "–"
 export const QUIET_SHARE = "< 1 %";
 
 /** @type {(row: object) => Content} */
-const severalMark = row => "several_clients" in row && quiet(" (several clients)");
+const severalMark = row => "several_clients" in row && quiet(WORDS.SEVERAL);
 
 /** @param {Group} row */
 export const groupKey = row => [row.name, row.vhosts[0], row.user, row.client];
 
+export const CLIENT_HEAD = {
+  heading: HEADINGS.CLIENT,
+  meaning: "The user name, and after › the client id. A client without either is named by its IP address.",
+};
+
 /** @type {(report: Report) => Column<Group | Message>} */
 export const clientColumn = report => ({
-  heading: "Client",
-  meaning: "The user name, and after › the client id. A client without either is named by its IP address.",
+  ...CLIENT_HEAD,
   value: row => row.name,
   cell: row => {
-    const mark = report.has_users && !row.user && quiet("(no user) ");
+    const mark = report.has_users && !row.user && quiet(`${WORDS.NO_USER} `);
     if ("vhosts" in row) return [mark, clientLink(row)];
     // The entry for several clients of a user has no client id.
     return row.user && !row.client ? [nameLink("user", row.user), severalMark(row)] : [mark, clientLink(row)];
@@ -155,28 +160,28 @@ export function groupColumns(report, way = view.way) {
   const over = row => report.dry_run ? row[way][span].refused : row[way].denied[span].messages;
   return /** @satisfies {Record<string, Column<Group>>} */ ({
     user: {
-      heading: "User",
-      meaning: "The user name. (no user) stands for all clients without one.",
+      heading: HEADINGS.USER,
+      meaning: `The user name. ${WORDS.NO_USER} stands for all clients without one.`,
       value: row => row.name,
       cell: row => nameLink("user", row.name),
     },
     client: clientColumn(report),
-    from: { heading: "From", meaning: "The IP address, or the number of a user's clients.", value: row => row.from },
-    protocol: { heading: "Protocol", meaning: "The protocol, as in the log.", value: row => row.protocol, layout: "short" },
+    from: { heading: HEADINGS.FROM, meaning: MEANINGS.FROM, value: row => row.from },
+    protocol: { heading: HEADINGS.PROTOCOL, meaning: "The protocol, as in the log.", value: row => row.protocol, layout: "short" },
     connections: {
-      heading: "Conns",
+      heading: HEADINGS.CONNECTIONS,
       meaning: "Its open connections.",
       value: row => row.connections ?? -1,
       cell: row => row.connections === undefined ? "–" : count(row.connections),
     },
     logins: {
-      heading: "Logins",
+      heading: HEADINGS.LOGINS,
       meaning: `Its logins ${period(report, "hour")}. Sort by them to find a reconnect loop.`,
       value: row => row.logins ?? -1,
       cell: row => row.logins === undefined ? "–" : [atLeast(row.logins_is_lower_bound), count(row.logins)],
     },
     now: {
-      heading: "Now",
+      heading: HEADINGS.NOW,
       meaning: `The bytes ${way} a second, over about the last ten seconds. Refused messages do not count.`,
       value: row => row[way].bytes_per_second,
       cell: row => byteRate(row[way].bytes_per_second),
@@ -194,7 +199,7 @@ export function groupColumns(report, way = view.way) {
       cell: ({ [way]: { peak_messages_per_second: most } }) => most ? count(most[span]) : "–",
     },
     messages: bounded({
-      heading: "Messages",
+      heading: HEADINGS.MESSAGES,
       meaning: `The messages ${way} ${period(report, span)}, including those over their limit.`,
       value: row => row[way][span].messages,
     }),

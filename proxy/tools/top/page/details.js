@@ -14,12 +14,11 @@ import { problemTable, refusalTable } from "./refusals.js";
 import { RecordSearch } from "./search.js";
 import { cellOf, table } from "./table.js";
 import { clientName, nameLink, view } from "./view.js";
-import { SAMPLED, ago, byteRate, bytes, capitalized, count, counted, isCut, limitText, messageRate, period, sizeBeside } from "./words.js";
+import { WORDS } from "./vocabulary.js";
+import { ago, byteRate, bytes, capitalized, count, counted, isCut, limitText, messageRate, period, sizeBeside } from "./words.js";
 
 const MAX_DETAIL_ROWS = 5;
 const CLIENT_SEARCH = new RecordSearch();
-/** `tools/report/selector.rs` has the same words. */
-const INSTEAD = "Use another name, a pattern with * or its IP address, and check the rule with sizegate plan.";
 
 /** @param {Report} report */
 export function drawDetails(report) {
@@ -127,13 +126,13 @@ function ruleDetails(report) {
 /** @param {Content} refusals */
 const withoutRow = refusals => [
   tag("p", {}, `This ${view.details} has no row of its own now. sizegate keeps a limited number of rows, and only until it restarts.`),
-  view.details === "address" && note(SAMPLED),
+  view.details === "address" && note(WORDS.SAMPLED),
   refusals,
 ];
 
 /** @type {(report: Report, group: Group, refusals: Content) => Content} */
 const groupDetails = (report, group, refusals) => [
-  group.is_lower_bound.day && note("A table was full, so these figures may be too low."),
+  group.is_lower_bound.day && note(WORDS.INCOMPLETE),
   tag("div", { class: "pair even" }, wayPart(report, group, "sent"), wayPart(report, group, "received")),
   refusals,
   group.may_withhold && note("With MQTT 5.0 or AMQP 1.0, it is told its limit, ",
@@ -177,7 +176,7 @@ const loginFacts = (report, group) => ({
 
 /** @type {(group: Group) => Content} */
 function selectorFact({ selector, no_selector: why, client }) {
-  if (!selector) return why && `None. ${why} ${INSTEAD}`;
+  if (!selector) return why && `None. ${why} ${WORDS.INSTEAD}`;
   /** @param {MouseEvent & {currentTarget: HTMLElement}} event */
   const onclick = event => copyText(byId("selector"), event.currentTarget);
   const [limit, rate, deny] = ["--limit SELECTOR=SIZE", "--rate SELECTOR=RATE", "--deny SELECTOR"].map(flag => tag("code", {}, flag));

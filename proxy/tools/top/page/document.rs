@@ -34,14 +34,14 @@ fn style() -> String {
 
 fn script() -> String {
     let lines = SCRIPTS.iter().flat_map(|script| script.lines());
-    let script = Vec::from_iter(lines.filter(|line| !line.starts_with("import "))).join("\n");
-    script.replace("/* KINDS */", &policy::Selector::KINDS.join("|"))
+    Vec::from_iter(lines.filter(|line| !line.starts_with("import "))).join("\n")
 }
 
 const MARKUP: &str = include_str!("index.html");
 const STYLE: &str = include_str!("style.css");
 /// Each follows those that it imports.
 const SCRIPTS: &[&str] = &[
+    include_str!("vocabulary.js"),
     include_str!("words.js"),
     include_str!("dom.js"),
     include_str!("view.js"),

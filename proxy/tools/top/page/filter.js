@@ -5,6 +5,7 @@
 import { note, tag } from "./dom.js";
 import { MATCH, bestMatch, compareTerms, judge, parseFilter, termsOf } from "./terms.js";
 import { link, view } from "./view.js";
+import { WORDS } from "./vocabulary.js";
 
 /** @typedef {ReturnType<typeof findMatches>} Matches */
 
@@ -92,7 +93,7 @@ export function bestTable(report, matches) {
 export function withoutOwnRow(report, name, rows) {
   const why = report.full_tables.includes(name) ? ", whose table is full" : name === "addresses" && ", which are sampled";
   return rows.length > 0 && !rows.some(isExact) && tag("p", { class: "warning" },
-    tag("strong", {}, `“${view.filter.trim()}” has no row among the ${name}`, why, "."), " These rows are only similar or related.");
+    tag("strong", {}, `“${view.filter.trim()}” has no row among the ${name}`, why, "."), ` ${WORDS.ONLY_SIMILAR}`);
 }
 
 /**

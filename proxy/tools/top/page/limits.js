@@ -9,27 +9,18 @@ import { currentTime, fetchReport } from "./feed.js";
 import { nothing } from "./filter.js";
 import { drawHistogram } from "./histogram.js";
 import { table } from "./table.js";
+import { EVENT_TEXTS, HEADINGS, MEANINGS } from "./vocabulary.js";
 import { count, counted, limitText, sizeBeside, timeOfDay } from "./words.js";
 
 const MARK_TEXTS = { "near": "a message came close to this limit", "too low": "too low for a recent message" };
-/** @type {Record<string, string | undefined>} The labels of `sizegate_throttled_total` that are no plain words. */
-const EVENT_TEXTS = {
-  "would-delay": "would be delayed",
-  "would-hold": "would be held",
-  "full": "with a full read-ahead",
-  "would-fill": "would fill the read-ahead",
-  "closed": "closed after a hold",
-  "ended-delayed": "ended while delayed",
-};
 
 /** @type {Column<Rule>[]} */
 export const RULE_FACTS = [
   { ...LIMIT, meaning: "The size, rate or number of connections that the rule allows.", cell: row => row.amount ?? limitText(row.limit) },
   { ...LARGEST, meaning: "The largest message that the rule has allowed, with its age if that is over an hour." },
   {
-    heading: "Applied",
-    meaning: "Whether the rule has matched. If never, look for a misspelt name. "
-      + "An address rule is only “not seen”, because small messages are sampled.",
+    heading: HEADINGS.APPLIED,
+    meaning: `${MEANINGS.APPLIED} An address rule is only “not seen”, because small messages are sampled.`,
     value: row => row.applied,
   },
   {
@@ -39,7 +30,7 @@ export const RULE_FACTS = [
     cell: row => [
       ...volumeText(row.refused, row.limit, "refused"),
       ...volumeText(row.would_refuse, row.limit, "in dry run"),
-      ...Object.entries(row.throttled).map(([what, events]) => `${count(events)} ${EVENT_TEXTS[what] ?? what}`),
+      ...Object.entries(row.throttled).map(([what, events]) => `${count(events)} ${Reflect.get(EVENT_TEXTS, what) ?? what}`),
     ].join(", ") || quiet("none"),
     layout: "prose",
   },

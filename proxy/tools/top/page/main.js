@@ -13,7 +13,8 @@ import { drawOverview } from "./overview.js";
 import { drawProblems, drawRefusals } from "./refusals.js";
 import { drawTraffic } from "./traffic.js";
 import { NO_DETAILS, TABS, choose, closeDetails, followFragment, link, view } from "./view.js";
-import { OUTAGES, capitalized, duration, shortCount, tabName, timeOfDay } from "./words.js";
+import { OUTAGES } from "./vocabulary.js";
+import { capitalized, duration, shortCount, tabName, timeOfDay } from "./words.js";
 
 /** The controls whose id is a field of the view. */
 const CONTROLS = /** @type {const} */ (["filter", "way", "span", "measure"]);

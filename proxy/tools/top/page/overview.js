@@ -11,7 +11,8 @@ import { shortened, table } from "./table.js";
 import { drawTimeline } from "./timeline.js";
 import { addressFigures, addressNote } from "./traffic.js";
 import { clientLink, link, view } from "./view.js";
-import { UNANSWERED, ageText, byteRate, bytes, capitalized, count, counted, limitText, messageRate, period, sizeBeside, tabName } from "./words.js";
+import { HEADINGS, UNANSWERED, WORDS } from "./vocabulary.js";
+import { ageText, byteRate, bytes, capitalized, count, counted, limitText, messageRate, period, sizeBeside, tabName } from "./words.js";
 
 /** So many rows fit the first screen of a laptop. */
 const MAX_ATTENTION = 5;
@@ -117,7 +118,7 @@ const isDefault = (report, rule) => rule === report.sent.rule || rule === report
 function attentionList(report, items) {
   if (!report.attention.length) {
     return [
-      tag("p", { class: "good" }, tag("strong", {}, "Nothing needs attention.")),
+      tag("p", { class: "good" }, tag("strong", {}, `${WORDS.ALL_CLEAR}.`)),
       note(`sizegate knows of no problem, and has seen no oversized message ${period(report, "hour")}.`),
     ];
   }
@@ -132,7 +133,7 @@ function attentionList(report, items) {
   const earlier = items.filter(hasEnded);
   const tabs = [...new Set(earlier.map(tabOf))].sort().map(tab => link({ tab }, tabName(report, tab)));
   return [
-    report.attention.every(hasEnded) && tag("p", { class: "good" }, tag("strong", {}, "Nothing needs attention now.")),
+    report.attention.every(hasEnded) && tag("p", { class: "good" }, tag("strong", {}, `${WORDS.ALL_CLEAR} now.`)),
     tag("ul", {}, lines),
     toggle,
     earlier.length > 0 && note(`${count(earlier.length)} earlier; see `, joined(tabs, " and "), "."),
@@ -201,7 +202,7 @@ const addressCard = (report, rows) => card(titled("Matching addresses"), without
   rows,
   key: row => [row.address, row.vhosts],
   columns: [ADDRESS, SENDERS, ...addressFigures(report), report.has_vhosts && VHOST],
-  sortBy: view.measure === "bytes" ? "Sent" : "Messages",
+  sortBy: view.measure === "bytes" ? HEADINGS.SENT : HEADINGS.MESSAGES,
   comesFirst: isExact,
   most: MAX_BUSIEST,
 }));

@@ -4,12 +4,13 @@
 /** @import { Report } from "./report.js" */
 /** @import { KnownRecords, RefusalRecord } from "./search.js" */
 /** @import { Column } from "./table.js" */
-import { RULE, SIZE, VHOST, atLeast } from "./columns.js";
+import { CLIENT_HEAD, RULE, SIZE, VHOST, atLeast } from "./columns.js";
 import { note, quiet, tag, titled } from "./dom.js";
 import { RecordSearch, recordKey } from "./search.js";
 import { cellOf, table } from "./table.js";
 import { MATCH, compareTerms, ipOf, parseFilter, recordTerms } from "./terms.js";
 import { clientLink, nameLink, view } from "./view.js";
+import { HEADINGS } from "./vocabulary.js";
 import { count, dayAndTime, limitText } from "./words.js";
 
 /** The fields that have a column. Any other one is behind the result. */
@@ -39,15 +40,14 @@ export function recordCard(known, label, most) {
 export function recordTable({ records, answer }, label, most) {
   /** @type {Column<RefusalRecord>} */
   const client = {
-    heading: "Client",
-    meaning: "The user name, and after › the client id. A client without either is named by its IP address.",
+    ...CLIENT_HEAD,
     value: record => namesOf(record).name,
     cell: record => clientLink(namesOf(record)),
     layout: "prose",
   };
   /** @type {Column<RefusalRecord>} */
   const id = {
-    heading: "Message id",
+    heading: HEADINGS.MESSAGE_ID,
     meaning: "The id of an AMQP message. Its correlation id follows if that is another one.",
     value: record => record.message_id ?? record.correlation_id ?? "",
     cell: ({ message_id: own, correlation_id: other }) => [own, other && other !== own && note(`correlation id ${other}`)],
@@ -64,13 +64,13 @@ export function recordTable({ records, answer }, label, most) {
         first,
         { ...SIZE, meaning: "The size of this message, rounded up.", cell: record => [atLeast(record.size_is_lower_bound), cellOf(SIZE, record)] },
         {
-          heading: "Limit",
+          heading: HEADINGS.LIMIT,
           meaning: "The size limit that was in force for this message. A rate has its amount in its rule.",
           value: record => record.limit ?? 0,
           cell: record => record.limit ? limitText(record.limit) : "–",
         },
         {
-          heading: "Time",
+          heading: HEADINGS.TIME,
           meaning: "When it happened, in your time zone.",
           value: record => Date.parse(record.timestamp),
           cell: record => dayAndTime(record.timestamp),
@@ -78,7 +78,7 @@ export function recordTable({ records, answer }, label, most) {
         later,
         records.some(record => record.vhost) && VHOST,
         {
-          heading: "Address",
+          heading: HEADINGS.ADDRESS,
           meaning: "The topic, queue or exchange.",
           value: record => record.address ?? "",
           cell: ({ address }) => address && nameLink("address", address),
@@ -86,7 +86,7 @@ export function recordTable({ records, answer }, label, most) {
         },
         RULE,
         {
-          heading: "Result",
+          heading: HEADINGS.RESULT,
           meaning: "What sizegate did. Choose it for the further fields of the log line. Equal messages of one second share a record.",
           value: outcomeOf,
           cell: record => tag("details", {}, tag("summary", {}, outcomeOf(record)), furtherFields(record)),

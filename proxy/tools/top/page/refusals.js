@@ -9,7 +9,8 @@ import { nothing } from "./filter.js";
 import { filteredRecords, recordCard } from "./records.js";
 import { table } from "./table.js";
 import { clientLink, nameLink } from "./view.js";
-import { AFTER_USER, ageText, bytes, counted, period } from "./words.js";
+import { HEADINGS, WORDS } from "./vocabulary.js";
+import { ageText, bytes, counted, period } from "./words.js";
 
 const MAX_RECORD_ROWS = 10;
 
@@ -34,7 +35,7 @@ export function drawRefusals(report, matches) {
           cell: item => subjectOf(report, item),
         },
         {
-          heading: "Messages",
+          heading: HEADINGS.MESSAGES,
           meaning: `Its messages over their limit ${period(report, "hour")}, including those that the list below lacks.`,
           value: item => item.count,
           cell: item => tag("strong", { class: toneOf(item) }, item.summary),
@@ -42,7 +43,7 @@ export function drawRefusals(report, matches) {
         },
         SIZE, LIMIT, WHEN, RULE,
       ],
-      sortBy: "Messages",
+      sortBy: HEADINGS.MESSAGES,
       most: 8,
     })),
     recordCard(known, "Records", MAX_RECORD_ROWS),
@@ -69,11 +70,11 @@ export const refusalTable = (report, label, rows, most) => table({
   columns: [
     // A phone shows only the first columns.
     clientColumn(report), SIZE, LIMIT, WHEN,
-    { heading: "Count", meaning: "The messages of this user to this address.", value: row => row.messages },
+    { heading: HEADINGS.COUNT, meaning: "The messages of this user to this address.", value: row => row.messages },
     ADDRESS,
     RULE,
     {
-      heading: "Result",
+      heading: HEADINGS.RESULT,
       meaning: "What sizegate did. After ten refusals of one size, the client may be repeating one message.",
       value: resultOf,
     },
@@ -87,7 +88,7 @@ export const refusalTable = (report, label, rows, most) => table({
 function resultOf(row) {
   const subject = row.direction === "receive" ? "delivery " : "";
   if (row.dry_run) return `${subject}forwarded in dry run`;
-  return `${subject}refused${row.is_repeated ? "; same message again?" : ""}`;
+  return subject + (row.is_repeated ? WORDS.REPEATED : "refused");
 }
 
 /** @type {(problem: Problem) => string} */
@@ -103,7 +104,7 @@ function problemClient(report, problem) {
   const isUser = name && report.by_user.some(user => user.user === name);
   const first = isUser ? nameLink("user", name) : row ? clientLink(row) : name ?? problem.claimed_name;
   const id = problem.client_id ?? problem.sole_id ?? problem.claimed_client;
-  return [joined([first, id !== (name ?? problem.claimed_name) && id].filter(Boolean), quiet(AFTER_USER)), problem.earlier_clients && quiet(" (several ids)")];
+  return [joined([first, id !== (name ?? problem.claimed_name) && id].filter(Boolean), quiet(WORDS.AFTER_USER)), problem.earlier_clients && quiet(WORDS.SEVERAL_IDS)];
 }
 
 /** @type {(report: Report, label: string, rows: Problem[], most?: number) => Content} */
@@ -113,23 +114,23 @@ export const problemTable = (report, label, rows, most) => table({
   key: row => [row.kind, row.client, row.vhost, row.text, !row.client && !row.peer_count && row.peer],
   columns: [
     {
-      heading: "Problem",
+      heading: HEADINGS.PROBLEM,
       meaning: "Most problems are also in the log, with this text as their message.",
       value: row => row.kind,
       cell: row => row.outdated && !row.waiting_bytes ? quiet(row.kind) : row.kind,
       layout: "prose",
     },
     { ...WHEN, meaning: "The time since it last happened, or for which an outage has lasted.", cell: row => ageText(row.kind, row.age_seconds) },
-    { heading: "Count", meaning: "How often it happened.", value: row => row.count },
+    { heading: HEADINGS.COUNT, meaning: "How often it happened.", value: row => row.count },
     {
-      heading: "Detail",
+      heading: HEADINGS.DETAIL,
       meaning: "The error, the rule or the address.",
       value: problemDetail,
       cell: row => [outdatedMark(row), problemDetail(row)],
       layout: "prose",
     },
     {
-      heading: "Client",
+      heading: HEADINGS.CLIENT,
       meaning: "The user and the client id. Anybody can claim the names in a login that was refused, held or denied.",
       value: row => row.client ?? row.claimed_name ?? "",
       cell: row => problemClient(report, row),

@@ -1,10 +1,9 @@
 // Compares a filter with the terms of the report, as `tools/report/wanted.rs` does.
 
 /** @import { RefusalRecord } from "./search.js" */
-import { AFTER_USER } from "./words.js";
+import { SELECTOR_KINDS, WORDS } from "./vocabulary.js";
 
-/** `document.rs` inserts the kinds of selectors, as alternatives of a pattern. */
-const KINDS = "/* KINDS */".toUpperCase();
+const KINDS = SELECTOR_KINDS.join("|").toUpperCase();
 /** The spaces of Rust, which differ from `\s` in two characters. */
 const SPACE = String.raw`\p{White_Space}`;
 const OUTER_SPACES = new RegExp(`^${SPACE}+|${SPACE}+$`, "gu");
@@ -25,7 +24,7 @@ const trimmed = text => text.replace(OUTER_SPACES, "");
  * @type {(filter: string) => Wanted}
  */
 export function parseFilter(filter) {
-  const whole = unquoted(trimmed(filter.replaceAll(AFTER_USER, " ")));
+  const whole = unquoted(trimmed(filter.replaceAll(WORDS.AFTER_USER, " ")));
   const parts = whole ? whole.toUpperCase().split(BEFORE_SELECTOR) : [];
   return parts.map(text => ({ text, words: text.split(BETWEEN_WORDS).filter(word => word && word !== text) }));
 }
@@ -78,7 +77,7 @@ function unquoted(text) {
 function compareTerm(text, term) {
   const kind = term.slice(0, term.indexOf(":")).toUpperCase();
   // A name may contain the separator that a filter has lost.
-  const value = term.slice(term.indexOf(":") + 1).replaceAll(AFTER_USER, " ").toUpperCase();
+  const value = term.slice(term.indexOf(":") + 1).replaceAll(WORDS.AFTER_USER, " ").toUpperCase();
   const [, wanted, rest] = SELECTOR.exec(text) ?? [];
   const fits = wanted ? wanted === kind && fitsValue(kind, trimmed(rest), value) : fitsValue(kind, text, value);
   if (fits || text === value) return MATCH.exact;

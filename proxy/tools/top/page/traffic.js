@@ -9,7 +9,8 @@ import { card, note, quiet, render, tag, titled } from "./dom.js";
 import { bestTable, isExact, nothing, withoutOwnRow } from "./filter.js";
 import { table } from "./table.js";
 import { link, view } from "./view.js";
-import { SAMPLED, bytes, capitalized, count, listed, period } from "./words.js";
+import { HEADINGS, WORDS } from "./vocabulary.js";
+import { bytes, capitalized, count, listed, period } from "./words.js";
 
 /** With all rows of a full table, typing into the filter would lag. */
 const MAX_TRAFFIC_ROWS = 100;
@@ -81,13 +82,13 @@ function addressTable(report, rows) {
     columns: [
       ADDRESS, ...addressFigures(report), RULE,
       {
-        heading: "Users",
+        heading: HEADINGS.USERS,
         meaning: "The sender of the largest message comes first. No broker has checked an (unverified user).",
         value: row => listed(row.users),
       },
       report.has_vhosts && VHOST,
     ],
-    sortBy: "Sent",
+    sortBy: HEADINGS.SENT,
     comesFirst: isExact,
     most: MAX_TRAFFIC_ROWS,
     empty: noTraffic(report),
@@ -96,20 +97,20 @@ function addressTable(report, rows) {
 
 /** @param {Report} report */
 export const addressNote = report =>
-  note(`The messages and bytes ${period(report, "hour")} are estimates, and the other figures count since the start. `, SAMPLED);
+  note(`The messages and bytes ${period(report, "hour")} are estimates, and the other figures count since the start. `, WORDS.SAMPLED);
 
 /** @type {(report: Report) => Column<Address>[]} */
 export function addressFigures(report) {
   const covered = period(report, "hour");
   return [
     {
-      heading: "Sent",
+      heading: HEADINGS.SENT,
       meaning: `An estimate of the bytes ${covered}. A row of several addresses has none, and a quiet one only its share of all traffic.`,
       value: row => row.bytes ?? -1,
       cell: row => row.is_quiet ? QUIET_SHARE : estimate(row.bytes, bytes),
     },
     {
-      heading: "Messages",
+      heading: HEADINGS.MESSAGES,
       meaning: `An estimate of the messages ${covered}. A row of several addresses has none, and a quiet one only its share of all traffic.`,
       value: row => row.messages ?? -1,
       cell: row => row.is_quiet ? QUIET_SHARE : estimate(row.messages, count),
@@ -137,7 +138,7 @@ function largestTable(report, rows) {
     key: row => [row.name, row.vhost, row.address, row.direction, row.size],
     columns: [
       clientColumn(report), SIZE, LIMIT, WHEN, ADDRESS,
-      { heading: "Direction", meaning: "Whether the client was to send or to receive the message.", value: row => row.direction },
+      { heading: HEADINGS.DIRECTION, meaning: "Whether the client was to send or to receive the message.", value: row => row.direction },
       report.has_vhosts && VHOST, PEER,
     ],
     sortBy: SIZE.heading,

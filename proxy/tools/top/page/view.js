@@ -4,7 +4,8 @@
 /** @import { Attributes, Content, Tag } from "./dom.js" */
 /** @import { ClientNames } from "./words.js" */
 import { joined, quiet, selectedRange, tag } from "./dom.js";
-import { AFTER_USER, nameParts } from "./words.js";
+import { WORDS } from "./vocabulary.js";
+import { nameParts } from "./words.js";
 
 /** @typedef {ReturnType<typeof parseView>} View */
 
@@ -107,7 +108,7 @@ export const partyLink = (kind, row) => kind === "user" ? nameLink("user", row.n
  * The name of a client, in which one can see where its user ends.
  * @type {(row: ClientNames) => Content}
  */
-export const clientName = row => joined(nameParts(row).map(part => tag("bdi", {}, part)), quiet(AFTER_USER));
+export const clientName = row => joined(nameParts(row).map(part => tag("bdi", {}, part)), quiet(WORDS.AFTER_USER));
 
 /**
  * A browser that follows the link by itself may drop the focus.

@@ -1,6 +1,7 @@
 // Numbers, sizes and times as text.
 
 /** @import { ClientName, Group, Report } from "./report.js" */
+import { OUTAGES, SPAN_SECONDS, WORDS } from "./vocabulary.js";
 
 /** @typedef {keyof Report["covered_seconds"]} Span */
 /**
@@ -8,12 +9,6 @@
  * @typedef {Pick<ClientName, "name"> & Partial<Pick<ClientName, "user" | "client" | "vhost"> & Pick<Group, "vhosts">>} ClientNames
  */
 
-export const AFTER_USER = " › ";
-export const SAMPLED = "Messages of up to 8 KiB are only sampled, so a rare address may have no row.";
-export const UNANSWERED = "logins get no answer";
-/** The kinds of problems with which no client can log in. Their age is the time since they began. */
-export const OUTAGES = ["broker unreachable", UNANSWERED];
-const SPAN_SECONDS = { hour: 3600, day: 86_400 };
 const NUMBER = new Intl.NumberFormat("en");
 const BINARY_UNITS = [" bytes", " KiB", " MiB", " GiB", " TiB", " PiB", " EiB"];
 const DECIMAL_UNITS = [" bytes", " kB", " MB", " GB", " TB", " PB", " EB"];
@@ -119,7 +114,7 @@ export const isCut = (report, span) => report.uptime_seconds < SPAN_SECONDS[span
 export const nameParts = ({ name, user }) => user && name.startsWith(`${user} `) ? [user, name.slice(user.length + 1)] : [name];
 
 /** @param {ClientNames} row */
-export const clientText = row => nameParts(row).join(AFTER_USER);
+export const clientText = row => nameParts(row).join(WORDS.AFTER_USER);
 
 /** @param {string[]} names */
 export const listed = names => names.slice(0, 5).join(", ") + (names.length > 5 ? ", …" : "");

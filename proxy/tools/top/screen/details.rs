@@ -17,9 +17,9 @@ use crate::tools::report::selector::{INSTEAD, RowSelector};
 use crate::tools::report::timeline::SlotReport;
 use crate::tools::report::{GroupDirection, GroupReport, RuleReport};
 use crate::tools::shared::text::{Heading, age, bytes, count, exact_limit};
-use crate::tools::top::headings::{FROM, USERS, VHOST, WHO};
+use crate::tools::top::headings::{FROM, INCOMPLETE, SEVERAL, USERS, VHOST, WHO};
 use crate::tools::top::query::{Measure, Span};
-use crate::tools::top::tables::problems::{SEVERAL, client_names, problem_detail, result};
+use crate::tools::top::tables::problems::{client_names, problem_detail, result};
 use crate::tools::top::tables::timeline::{ago, unattributed};
 use crate::tools::top::tables::{
     Row, Subject, TableScope, UNAVAILABLE, bound, byte_rate, message_rate, records, share,
@@ -154,10 +154,7 @@ impl Details<'_> {
         }
         self.selector(group);
         if group.is_lower_bound.day {
-            self.sheet.field(
-                "Incomplete",
-                "A table was full, so these figures may be too low.",
-            );
+            self.sheet.field("Incomplete", INCOMPLETE);
         }
 
         self.way("SENT", &group.sent);

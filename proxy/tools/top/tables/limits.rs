@@ -75,7 +75,9 @@ fn over(rule: &RuleReport) -> String {
         }
     }
     for (label, &events) in &rule.throttled {
-        parts.push(format!("{} {}", count(events), event_text(label)));
+        let reworded = EVENT_TEXTS.iter().find(|(other, _)| other == label);
+        let text = reworded.map_or(&**label, |(_, text)| text);
+        parts.push(format!("{} {text}", count(events)));
     }
 
     match rule.mark {
@@ -83,19 +85,6 @@ fn over(rule: &RuleReport) -> String {
         None => parts.join(", "),
         Some(mark) if parts.is_empty() => format!("0, but {mark}"),
         Some(mark) => format!("{}, {mark}", parts.join(", ")),
-    }
-}
-
-/// A label of `sizegate_throttled_total` in plain words, as on the page.
-fn event_text(label: &str) -> &str {
-    match label {
-        "would-delay" => "would be delayed",
-        "would-hold" => "would be held",
-        "full" => "with a full read-ahead",
-        "would-fill" => "would fill the read-ahead",
-        "closed" => "closed after a hold",
-        "ended-delayed" => "ended while delayed",
-        plain => plain,
     }
 }
 

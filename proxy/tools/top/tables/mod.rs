@@ -11,7 +11,7 @@ pub(super) mod traffic;
 use std::collections::HashSet;
 
 use super::filter::Filter;
-use super::headings::VHOST;
+use super::headings::{OUTAGES, VHOST};
 use super::query::{Query, Span};
 use crate::services::telemetry::Record;
 use crate::services::traffic::ProblemKind;
@@ -267,11 +267,7 @@ pub(super) fn alarms(report: &Report) -> Vec<String> {
     let shutdown = report.shutting_down.then(|| "shutting down".to_owned());
     let reason = report.blocked_reason.as_ref();
     let block = reason.map(|reason| format!("{}: {}", ProblemKind::Blocked, printable(reason)));
-    let kinds = [
-        ProblemKind::BrokerUnreachable,
-        ProblemKind::LoginsUnanswered,
-    ];
-    let outage = report.problems.iter().find(|it| kinds.contains(&it.kind));
+    let outage = report.problems.iter().find(|it| OUTAGES.contains(&it.kind));
     let outage = outage.map(|it| format!("{} for {}", it.kind, age(it.age_seconds)));
     outage.into_iter().chain(shutdown).chain(block).collect()
 }

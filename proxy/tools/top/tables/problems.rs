@@ -24,7 +24,7 @@ pub(crate) fn current_attention<'a>(scope: &TableScope<'a>, most: usize) -> List
 
     let mut entries = scope.report.attention.iter();
     if all > 0 && entries.all(|it| it.recency == Recency::Ended) {
-        "Nothing needs attention now".clone_into(&mut listing.title);
+        listing.title = format!("{ALL_CLEAR} now");
     }
     let cut = (current > most).then(|| format!("{most} of {current}"));
     let earlier = (all > current).then(|| format!("{} earlier", all - current));
@@ -67,7 +67,7 @@ pub(crate) fn attention<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     }));
 
     let title = match all.len().saturating_sub(rows.len()) {
-        _ if all.is_empty() => "Nothing needs attention.".to_owned(),
+        _ if all.is_empty() => format!("{ALL_CLEAR}."),
         0 => "NEEDS ATTENTION".to_owned(),
         hidden => format!("NEEDS ATTENTION, {hidden} hidden by the filter"),
     };
@@ -184,7 +184,7 @@ pub(crate) fn client_names(scope: &TableScope<'_>, problem: &ProblemReport) -> S
         .or(sole_id)
         .map(|id| match problem.earlier_clients[..] {
             [] => id.clone(),
-            _ => format!("{id} (several ids)"),
+            _ => format!("{id}{SEVERAL_IDS}"),
         });
     let name = Vec::from_iter(user.iter().chain(&id).map(String::as_str)).join(" ");
     let name = Some(scope.separated(&name, user.as_deref())).filter(|name| !name.is_empty());
@@ -285,13 +285,10 @@ fn kept_oversized<'a>(scope: &TableScope<'a>) -> impl Iterator<Item = &'a Oversi
         .filter(|entry| scope.filter.keeps(&entry.found_by))
 }
 
-/// Follows the name of a user whose clients share an entry.
-pub(crate) const SEVERAL: &str = " (several clients)";
-
 pub(crate) fn result(entry: &OversizedReport) -> String {
     let result = match (entry.dry_run, entry.message.is_repeated) {
         (true, _) => "dry run",
-        (false, true) => "refused; same message again?",
+        (false, true) => REPEATED,
         (false, false) => "refused",
     };
     match entry.outdated {

@@ -124,7 +124,7 @@ fn without_own_row(
         TrafficTable::Users | TrafficTable::Clients => "",
     };
     Some(format!(
-        "\"{}\" has no row among the {}{why}. These rows are only similar or related.",
+        "\"{}\" has no row among the {}{why}. {ONLY_SIMILAR}",
         scope.query.filter.trim(),
         table.name()
     ))
