@@ -18,6 +18,8 @@ pub struct Meter {
     pub sizes: [Histogram; 2],
     /// Bytes of the peers that were forwarded by [`super::Step::Inject`], by direction.
     pub released: [u64; 2],
+    /// Messages over their limit or their rate. Each may cost a record and a line, so the relay charges for them.
+    pub reports: u64,
     /// Changes to the protocol's own metrics.
     pub own: OwnChanges,
     /// The size in bytes from which allowed messages are noted with their address, by direction; 0 notes
@@ -38,6 +40,7 @@ impl Default for Meter {
                 messages: [[0; _]; _],
                 sizes: [no_sizes; _],
                 released: [0; _],
+                reports: 0,
                 own: [0; _],
                 noted_from: [0; _],
             }

@@ -139,6 +139,7 @@ impl<'a> Recorder<'a> {
         refusal: Refusal,
         hints: Hints,
     ) {
+        self.meter.reports += 1;
         if refusal.reason != RefusalReason::Size {
             return self.over_rate(limits, size, refusal, hints);
         }

@@ -198,6 +198,10 @@ impl<S: Socket> Forwarder<S> {
         let from = self.core.from();
         let mut inject = Vec::new();
         let ruling = self.core.decide(round, self.source.input(), &mut inject);
+        if round.meter.reports > 0 {
+            let reports = std::mem::take(&mut round.meter.reports);
+            self.source.charge_reports(round.cx, at_most(reports));
+        }
         let Ruling::Step(step) = ruling else {
             ready!(self.poll_delayed(round, sockets));
             return Poll::Ready(None);

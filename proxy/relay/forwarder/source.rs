@@ -73,6 +73,8 @@ struct ReadMode {
     must_copy: bool,
     /// Whether large frames were dropped. The next read then takes little more than a head.
     drops: bool,
+    /// The messages over their limit or their rate since the last read, as far as they fit.
+    reports: u8,
 }
 
 impl ReadMode {
@@ -266,6 +268,15 @@ impl Source {
         }
     }
 
+    /// Charges messages over their limit or their rate to the time slice, so that a flood of them delays no other client.
+    #[cold]
+    pub(super) fn charge_reports(&mut self, cx: &mut Context<'_>, reports: usize) {
+        let since_read = &mut self.read_mode.reports;
+        *since_read = since_read.saturating_add(reports.try_into().unwrap_or(u8::MAX));
+        // A report costs about as much as the small frames of one call.
+        charge_time_slice(cx, reports.saturating_mul(BYTES_OF_A_CALL));
+    }
+
     /// Prepares for further messages like one that has just been forwarded.
     pub(in crate::relay) fn message_forwarded(&mut self, size: usize) {
         self.sizes.message_forwarded(size, Instant::now());
@@ -360,6 +371,8 @@ impl Source {
             _ if self.read_mode.peeks > 0 || self.read_mode.drops && socket.is_plain() => {
                 HEAD_LEN.max(self.buffer.len())
             }
+            // A time slice can end only between two reads, and a large one may bring thousands of reports.
+            _ if self.read_mode.reports >= MANY_REPORTS => BYTES_OF_A_CALL,
             _ => LARGE,
         };
         let most = wanted.min(self.sizes.left());
@@ -485,6 +498,7 @@ impl Source {
         // A shorter read may hold only the end of a frame, or a part of a head.
         self.read_mode.drops &= len < HEAD_LEN;
         self.read_mode.must_read = false;
+        self.read_mode.reports = 0;
         charge_time_slice(cx, len);
         Poll::Ready(Ok(()))
     }
@@ -686,7 +700,7 @@ pub(super) fn at_most(bytes: u64) -> usize {
 /// after half a MiB the sockets report that they are not ready, and other connections can run.
 #[inline]
 fn charge_time_slice(cx: &mut Context<'_>, bytes: usize) {
-    for _ in 0..bytes / 4_096 {
+    for _ in 0..bytes / BYTES_OF_A_CALL {
         match coop::poll_proceed(cx) {
             Poll::Ready(call) => call.made_progress(),
             Poll::Pending => return,
@@ -694,6 +708,10 @@ fn charge_time_slice(cx: &mut Context<'_>, bytes: usize) {
     }
 }
 
+/// The bytes that count as one socket call in a time slice.
+const BYTES_OF_A_CALL: usize = 4 << 10;
+/// A short read brings as many if the messages are under 1 KiB. Of larger ones, even a long read has few.
+const MANY_REPORTS: u8 = 4;
 /// Room for the pings of a client whose login waits. More bytes are taken for messages.
 const MAX_BEHIND_LOGIN: usize = 2 << 10;
 /// The smallest payload that is worth splicing.

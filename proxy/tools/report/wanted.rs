@@ -2,6 +2,7 @@
 //!
 //! `top/page/terms.js` does the same in a browser. `tests/page/filter.mjs` requires the same results of both.
 
+use std::borrow::Cow;
 use std::net::IpAddr;
 
 use ipnet::IpNet;
@@ -67,7 +68,7 @@ impl Wanted {
     }
 
     /// How well the search matches something with these terms.
-    pub(crate) fn compare(&self, terms: impl IntoIterator<Item: AsRef<str>>) -> Match {
+    pub(crate) fn compare(&self, terms: impl IntoIterator<Item: Into<String>>) -> Match {
         if self.is_empty() {
             return Match::Exact;
         }
@@ -91,10 +92,17 @@ impl Part {
 pub(crate) struct TermList(Vec<String>);
 
 impl TermList {
-    pub(crate) fn new(terms: impl IntoIterator<Item: AsRef<str>>) -> Self {
-        // A name may contain the separator that a search has lost.
-        let spelt = |term: &str| term.replace(AFTER_USER, " ").to_uppercase();
-        Self(terms.into_iter().map(|it| spelt(it.as_ref())).collect())
+    pub(crate) fn new(terms: impl IntoIterator<Item: Into<String>>) -> Self {
+        let spelt = |mut term: String| {
+            // A search reads ten thousand records, so the usual term is not copied.
+            if term.is_ascii() {
+                term.make_ascii_uppercase();
+                return term;
+            }
+            // A name may contain the separator that a search has lost.
+            replaced(&term, AFTER_USER, " ").to_uppercase()
+        };
+        Self(terms.into_iter().map(|it| spelt(it.into())).collect())
     }
 
     /// The best match of one of the [`Wanted::texts`].
@@ -154,17 +162,21 @@ fn fits_value(kind: &str, pattern: &str, value: &str) -> bool {
             }
         }
         "ADDRESS" | "VHOST" => {
-            let pattern = pattern.replace("%2F", "/");
+            let (pattern, value) = (replaced(pattern, "%2F", "/"), replaced(value, "%2F", "/"));
             let parent = pattern.strip_suffix("/#").or(pattern.strip_suffix(".#"));
-            let fits = |pattern: &str| {
-                fits(
-                    &pattern.replace(['#', '+'], "*"),
-                    &value.replace("%2F", "/"),
-                )
-            };
+            let fits =
+                |pattern: &str| fits(&replaced(&replaced(pattern, "#", "*"), "+", "*"), &value);
             fits(&pattern) || parent.is_some_and(fits)
         }
         _ => fits(pattern, value),
+    }
+}
+
+/// As [`str::replace`], but without a copy if nothing changes.
+fn replaced<'a>(text: &'a str, old: &str, new: &str) -> Cow<'a, str> {
+    match text.contains(old) {
+        true => text.replace(old, new).into(),
+        false => text.into(),
     }
 }
 

@@ -66,3 +66,35 @@ async fn a_delayed_neighbour_costs_a_refusing_client_no_message() {
         assert!(arrived.is_ok(), "a reading was refused");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_turn_reports_only_a_few_hundred_messages_of_a_flood() {
+    const MESSAGES: u32 = 5_000;
+    for (script, mode) in Script::PROTOCOLS
+        .into_iter()
+        .flat_map(|it| [(it, ""), (it, "--dry-run")])
+    {
+        let shared = with_rules(&format!("--rate 1msg/s\n--on-excess refuse\n{mode}"));
+        let flooder = script.log_in(&shared, "flooder").await;
+        let (mut answers, mut client) = tokio::io::split(flooder.bench.client);
+        let mut broker = flooder.broker;
+        let flood = Vec::from_iter((0..MESSAGES).flat_map(|number| script.message(number)));
+        tokio::spawn(async move { client.write_all(&flood).await });
+        tokio::spawn(async move { answers.read_to_end(&mut Vec::new()).await });
+        tokio::spawn(async move { rest(&mut broker).await });
+
+        let (mut reported, mut most) = (0, 0);
+        for _ in 0..MESSAGES {
+            // The relay runs once each time this task yields.
+            tokio::task::yield_now().await;
+            let records = shared.services.refusals.records().list().records;
+            let now: u64 = records.iter().map(|record| record.messages).sum();
+            most = most.max(now - reported);
+            reported = now;
+        }
+        assert!(
+            reported > 4_000 && most < 600,
+            "{script:?} {mode}: {most} of {reported}"
+        );
+    }
+}
