@@ -78,6 +78,11 @@ impl PlannedChange {
         })
     }
 
+    /// The rules before and after it. A rule that goes may have exempted a client from one that stays.
+    pub(super) fn all_rules(&self) -> impl Iterator<Item = &RuleLabel> {
+        self.now.all_rules().chain(self.then.all_rules())
+    }
+
     /// Whether a client may lose its rule of `warn`. Any other mode or group can cause that.
     pub(super) fn may_end_warning(&self) -> bool {
         let [now, then] = [&self.now, &self.then].map(|limits| {
@@ -115,15 +120,31 @@ impl CompiledLimits {
         all.flat_map(|quotas| quotas.usage().map(|(quota, _)| quota))
     }
 
-    /// The rules that may refuse, deny, delay or hold.
-    pub(super) fn all_rules(&self) -> impl Iterator<Item = &RuleLabel> {
-        let sizes = self.rules.sent.iter().chain(&self.rules.received);
-        let denials = self.spec.denied.iter().map(|denial| &denial.rule);
-        let quotas = self.quotas().map(|quota| &quota.rule);
-        sizes
-            .map(|it| &it.limit().rule)
-            .chain(denials)
-            .chain(quotas)
+    /// The rules that decide whether a client is refused, denied, delayed or held.
+    fn all_rules(&self) -> impl Iterator<Item = &RuleLabel> {
+        // A new field must not be forgotten here.
+        let PolicySpec {
+            send_rules,
+            receive_rules,
+            quotas,
+            actions,
+            on_excess,
+            denied,
+            send: _,
+            receive: _,
+            groups: _,
+            on_oversize: _,
+            mode: _,
+            unadvertised: _,
+            debugged: _,
+            options: _,
+        } = &self.spec;
+        let sizes = send_rules.iter().chain(receive_rules);
+        (sizes.map(|it| &it.limit().rule))
+            .chain(quotas.iter().map(|it| &it.rule))
+            .chain(actions.iter().map(|it| &it.rule))
+            .chain(on_excess.iter().map(|it| &it.rule))
+            .chain(denied.iter().map(|it| &it.rule))
     }
 
     pub(super) fn is_dry_run(&self) -> bool {
@@ -163,4 +184,24 @@ impl CompiledLimits {
 /// Flags whose tokens look as they do in the notes.
 fn as_noted(flags: &str) -> String {
     String::from_iter(flags.split_inclusive('\n').map(without_signatures))
+}
+
+/// No selector is unrecorded today, so this tests the rules among which `plan` would look for one.
+#[cfg(test)]
+#[test]
+fn the_rules_of_a_change_include_modes_and_removed_exemptions() {
+    let [now, then] = [
+        "--rate user:a=none\n--connections user:b=none\n--on-oversize-for user:c=warn",
+        "--limit user:d=1Ki\n--receive-limit user:e=1Ki\n--on-excess user:f=refuse\n--deny user:g",
+    ];
+    let compiled = |text: &str| CompiledLimits::new(&CommandLine::default(), &Ok(text.into()));
+    let change = PlannedChange {
+        now: compiled(now).unwrap(),
+        then: compiled(then).unwrap(),
+        replaces_flags: false,
+    };
+    let mut rules = Vec::from_iter(change.all_rules().map(|rule| rule.to_string()));
+    // An exemption from rates has a quota for bytes and one for messages.
+    rules.dedup();
+    assert_eq!(rules, Vec::from_iter(now.lines().chain(then.lines())));
 }

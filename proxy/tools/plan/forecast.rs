@@ -312,7 +312,7 @@ impl<'a> Forecast<'a> {
         }
 
         self.doubts.extend(quotas::doubts(change, observed));
-        for rule in change.then.all_rules().filter(|it| Note::lacks_kind_of(it)) {
+        for rule in change.all_rules().filter(|it| Note::lacks_kind_of(it)) {
             self.doubts.insert(format!("{rule} {UNRECORDED}."));
             self.unknown_rules
                 .extend(self.unmatched_rules.take(&**rule));
