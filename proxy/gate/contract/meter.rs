@@ -18,7 +18,7 @@ pub struct Meter {
     pub sizes: [Histogram; 2],
     /// Bytes of the peers that were forwarded by [`super::Step::Inject`], by direction.
     pub released: [u64; 2],
-    /// Messages over their limit or their rate. Each may cost a record and a line, so the relay charges for them.
+    /// Messages beyond a rate. Each may cost a record and a line, so the relay charges for them.
     pub reports: u64,
     /// Changes to the protocol's own metrics.
     pub own: OwnChanges,

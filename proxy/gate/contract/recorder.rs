@@ -139,7 +139,6 @@ impl<'a> Recorder<'a> {
         refusal: Refusal,
         hints: Hints,
     ) {
-        self.meter.reports += 1;
         if refusal.reason != RefusalReason::Size {
             return self.over_rate(limits, size, refusal, hints);
         }
@@ -163,6 +162,7 @@ impl<'a> Recorder<'a> {
 
     /// A message beyond a rate is not oversized. So it counts as allowed if a dry run forwards it, and otherwise not at all.
     fn over_rate(&mut self, limits: Option<&Limits>, size: u64, refusal: Refusal, hints: Hints) {
+        self.meter.reports += 1;
         if let Some(limits) = limits.filter(|_| refusal.verdict == VerdictKind::WouldDeny) {
             let direction = refusal.direction;
             let address = refusal.address.as_deref().unwrap_or_default().as_bytes();

@@ -3,8 +3,11 @@
 //! Frames that were read together are written together, also around the gate's own bytes. Some clients close
 //! if a frame arrives without the next one, and one write costs less than several.
 
-use std::pin::Pin;
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
 use std::task::{Context, Poll, ready};
+
+use tokio::task::coop::unconstrained;
 
 use super::buffers::Buffer;
 use crate::transport::Socket;
@@ -173,8 +176,12 @@ impl<S: Socket> Sink<S> {
     /// Ends the stream to the receiver, as far as the socket takes that now. Bytes that still wait are not sent.
     /// Returns whether this call has ended the stream.
     pub(super) fn shut(&mut self, cx: &mut Context<'_>, socket: Option<&mut S>) -> bool {
-        let open = socket.filter(|_| self.is_open);
-        let has_shut = open.is_some_and(|it| Pin::new(it).poll_shutdown(cx).is_ready());
+        let Some(socket) = socket.filter(|_| self.is_open) else {
+            return false;
+        };
+        // This may be the last call, so the end of the time slice must not keep back a close_notify.
+        let shutdown = poll_fn(|cx| Pin::new(&mut *socket).poll_shutdown(cx));
+        let has_shut = pin!(unconstrained(shutdown)).poll(cx).is_ready();
         if has_shut {
             self.is_open = false;
         }

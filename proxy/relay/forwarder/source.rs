@@ -73,7 +73,7 @@ struct ReadMode {
     must_copy: bool,
     /// Whether large frames were dropped. The next read then takes little more than a head.
     drops: bool,
-    /// The messages over their limit or their rate since the last read, as far as they fit.
+    /// The messages beyond a rate since the last read, as far as they fit.
     reports: u8,
 }
 
@@ -268,7 +268,9 @@ impl Source {
         }
     }
 
-    /// Charges messages over their limit or their rate to the time slice, so that a flood of them delays no other client.
+    /// Charges messages beyond a rate to the time slice, so that a flood of tiny ones delays no other client.
+    ///
+    /// Oversized messages are not charged. A subscriber would fall behind, and its broker would drop compliant ones too.
     #[cold]
     pub(super) fn charge_reports(&mut self, cx: &mut Context<'_>, reports: usize) {
         let since_read = &mut self.read_mode.reports;

@@ -1,6 +1,9 @@
 //! The end of a TLS connection: with and without close_notify, and after an error.
 
+use gate::Side;
+
 use super::*;
+use crate::relay::forwarder::{Forwarder, Source};
 
 #[tokio::test(start_paused = true)]
 async fn half_close_works_through_tls() {
@@ -15,6 +18,25 @@ async fn half_close_works_through_tls() {
     // An end without close_notify would be an error.
     assert_eq!(to_the_end(&mut bench.client).await.unwrap(), NOTHING);
     bench.relay.await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_close_notify_is_sent_even_at_the_end_of_a_time_slice() {
+    let (client, near_client) = duplex(Setting::default().pipe);
+    let acceptor = TlsAcceptor::from(Arc::clone(&CONFIGS.server));
+    let (mut client, near_client) = tokio::join!(connect(client), acceptor.accept(near_client));
+    let mut socket = TestStream::new(TlsSocket::server(near_client.unwrap()));
+
+    let mut to_client = Forwarder::new(Side::Broker, Source::default());
+    poll_fn(|cx| {
+        while let Poll::Ready(call) = tokio::task::coop::poll_proceed(cx) {
+            call.made_progress();
+        }
+        Poll::Ready(to_client.shut(cx, Some(&mut socket)))
+    })
+    .await;
+    drop(socket);
+    assert_eq!(to_the_end(&mut client).await.unwrap(), NOTHING);
 }
 
 #[tokio::test(start_paused = true)]
