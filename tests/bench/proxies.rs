@@ -74,7 +74,10 @@ impl Proxy {
         let child = command.stdout(Stdio::null()).spawn();
         let child = child.unwrap_or_else(|error| panic!("{name}: {error}"));
         let start = Instant::now();
-        while TcpStream::connect(address).is_err() {
+        // sizegate listens for an instant to take its port, and then closes it until the broker has answered.
+        let mut successes = 0;
+        while successes < 2 {
+            successes = TcpStream::connect(address).map_or(0, |_| successes + 1);
             assert!(
                 start.elapsed() < Duration::from_secs(60),
                 "{name} does not listen"
