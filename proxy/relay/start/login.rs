@@ -102,8 +102,12 @@ impl Login {
         // A denied login keeps its slot even if the broker has accepted it, so that it takes no other client's room.
         let admission = self.admission.as_deref();
         let is_denied = admission.is_some_and(Admission::is_denied);
-        let info = parts.gate.info();
-        if info.is_accepted && !is_denied {
+        let phase = parts.gate.login_phase();
+        if phase == Phase::Accepted
+            && !is_denied
+            && let info = parts.gate.info()
+            && info.is_accepted
+        {
             self.handshake = None;
             // Without heartbeats, nothing else would show that a peer has vanished.
             if !info.has_heartbeats {
@@ -114,7 +118,7 @@ impl Login {
             return;
         }
 
-        handshake.update(info.phase, has_spoken, parts.closing.is_lingering());
+        handshake.update(phase, has_spoken, parts.closing.is_lingering());
         if admission.is_some_and(Admission::holds_names) {
             handshake.allow_eviction();
         }

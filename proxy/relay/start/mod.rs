@@ -22,7 +22,6 @@ pub(super) mod takeover;
 pub(super) mod time_share;
 
 use std::future::poll_fn;
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
@@ -127,7 +126,8 @@ pub(super) async fn start_client(
     let buffer = shared.memory().first_buffers().from_broker;
     let sizes = BrokerSizes::like(incoming.stream.socket(), buffer);
 
-    let is_kept_remote = origin.is_remote() && !shared.flags.all_clients_local;
+    let is_remote = origin.is_remote();
+    let is_kept_remote = is_remote && !shared.flags.all_clients_local;
     if is_kept_remote {
         record.keep_remote();
     }
@@ -159,8 +159,8 @@ pub(super) async fn start_client(
 
     let sockets = SocketFacts {
         is_broker_plain: !has_broker_tls,
-        broker_key: BuildHasherDefault::<DefaultHasher>::new().hash_one(&leg.broker),
-        is_remote: origin.is_remote(),
+        broker_key: leg.key,
+        is_remote,
         broker_view: match is_kept_remote {
             true => BrokerView::Undialled,
             false => BrokerView::Harmless,

@@ -4,6 +4,7 @@
 //! port do not fit the broker. The explanation is only for the operator. The client gets the broker's bytes as they are.
 
 use std::fmt::Display;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use gate::{Ending, PerSide, Reason, Side};
@@ -17,6 +18,8 @@ use crate::sockets::listen::looks_like;
 pub(crate) struct BrokerLeg {
     /// The broker's address, as in the log.
     pub(crate) broker: String,
+    /// A hash of that address.
+    pub(crate) key: u64,
     uses_tls: bool,
     sends_proxy_header: bool,
     /// None unless its route keeps remote clients from seeming local.
@@ -41,8 +44,10 @@ pub(crate) enum Mismatch {
 
 impl BrokerLeg {
     pub(crate) fn to(broker: &dyn Display, route: &Route) -> Arc<Self> {
+        let broker = broker.to_string();
         Arc::new(Self {
-            broker: broker.to_string(),
+            key: BuildHasherDefault::<DefaultHasher>::new().hash_one(&broker),
+            broker,
             uses_tls: route.tls.is_some(),
             sends_proxy_header: route.proxy_header.is_some(),
             guarded: (route
@@ -242,6 +247,7 @@ mod tests {
             let leg = BrokerLeg {
                 guarded: None,
                 broker: String::new(),
+                key: 0,
                 uses_tls: false,
                 sends_proxy_header,
             };
