@@ -69,7 +69,6 @@ async fn a_delayed_neighbour_costs_a_refusing_client_no_message() {
 
 #[tokio::test(start_paused = true)]
 async fn a_turn_reports_only_a_few_hundred_messages_of_a_flood() {
-    const MESSAGES: u32 = 5_000;
     for (script, mode) in Script::PROTOCOLS
         .into_iter()
         .flat_map(|it| [(it, ""), (it, "--dry-run")])
@@ -83,18 +82,45 @@ async fn a_turn_reports_only_a_few_hundred_messages_of_a_flood() {
         tokio::spawn(async move { answers.read_to_end(&mut Vec::new()).await });
         tokio::spawn(async move { rest(&mut broker).await });
 
-        let (mut reported, mut most) = (0, 0);
-        for _ in 0..MESSAGES {
-            // The relay runs once each time this task yields.
-            tokio::task::yield_now().await;
-            let records = shared.services.refusals.records().list().records;
-            let now: u64 = records.iter().map(|record| record.messages).sum();
-            most = most.max(now - reported);
-            reported = now;
-        }
+        let (reported, most) = count_reports(&shared).await;
         assert!(
             reported > 4_000 && most < 600,
             "{script:?} {mode}: {most} of {reported}"
         );
     }
 }
+
+/// A broker drops the compliant messages too if their subscriber falls behind.
+#[tokio::test(start_paused = true)]
+async fn oversized_deliveries_do_not_shorten_the_turns_of_their_subscriber() {
+    let shared = with_rules("--max-receive-size 16");
+    let mut subscriber = Script::Mqtt.log_in(&shared, "subscriber").await;
+    let delivery = support::mqtt::sized_publish(support::mqtt::Version::V311, 0, "t", 40);
+    let backlog = delivery.repeat(MESSAGES as usize);
+    tokio::spawn(async move {
+        subscriber.broker.write_all(&backlog).await.unwrap();
+        rest(&mut subscriber.broker).await;
+    });
+
+    let (reported, most) = count_reports(&shared).await;
+    assert!(
+        reported == u64::from(MESSAGES) && most > 1_000,
+        "{most} of {reported}"
+    );
+}
+
+/// Lets the relay run, and returns all its reports, and the most of one turn.
+async fn count_reports(shared: &Relay) -> (u64, u64) {
+    let (mut reported, mut most) = (0, 0);
+    for _ in 0..MESSAGES {
+        // The relay runs once each time this task yields.
+        tokio::task::yield_now().await;
+        let records = shared.services.refusals.records().list().records;
+        let now: u64 = records.iter().map(|record| record.messages).sum();
+        most = most.max(now - reported);
+        reported = now;
+    }
+    (reported, most)
+}
+
+const MESSAGES: u32 = 5_000;
