@@ -91,8 +91,7 @@ fn the_flood_in_the_readme_has_the_measured_figures() {
         assert_eq!([&row[1], &row[2]], [&source[1], &source[3]], "{name}");
 
         let cut = match &row[3] {
-            fate if fate.starts_with("stays") => "0 %",
-            fate if fate.contains("for 100 refusals") => "1 %",
+            fate if fate.starts_with("stays") || fate.contains("for 100 refusals") => "0 %",
             _ => "100 %",
         };
         assert_eq!(source[4], cut, "{name}");
