@@ -84,7 +84,7 @@ fn advance_end<S: Socket>(
     needs_no_broker
 }
 
-/// Shuts each stream that a close alone would not end in an orderly way.
+/// Shuts down each stream before its socket is closed, unless closing sends the same FIN.
 ///
 /// Unread input turns a close into a reset, and TLS sends a close_notify if the socket takes it at once.
 pub(in crate::relay) fn shut_before_close<S: Socket>(

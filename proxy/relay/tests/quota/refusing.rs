@@ -109,7 +109,7 @@ async fn oversized_deliveries_do_not_shorten_the_turns_of_their_subscriber() {
     );
 }
 
-/// Lets the relay run, and returns all its reports, and the most of one turn.
+/// Runs the relay. Returns the number of reported messages, and the largest number in one turn.
 async fn count_reports(shared: &Relay) -> (u64, u64) {
     let (mut reported, mut most) = (0, 0);
     for _ in 0..MESSAGES {
