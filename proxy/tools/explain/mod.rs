@@ -437,3 +437,19 @@ peer:, address:, client:, user: and vhost: describe the message:
 
 With --running, the limits are those in force in a running sizegate. If several
 are running, add the address or the port of a listener.";
+
+#[cfg(test)]
+#[test]
+fn the_help_texts_name_each_kind_of_selector() {
+    use strum::IntoEnumIterator;
+
+    let mut flags = cli::flags().into_iter();
+    let limit = flags.find(|flag| flag.name == "--limit").unwrap();
+    for kind in SelectorKind::iter() {
+        let word = format!(" {kind}:");
+        assert!(limit.meaning.contains(&word), "--limit lacks{word}");
+        // A group follows from the other names.
+        let is_explained = EXPLAIN_HELP.replace('\n', " ").contains(&word);
+        assert_eq!(is_explained, kind != SelectorKind::Group, "{kind}");
+    }
+}

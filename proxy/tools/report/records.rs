@@ -9,7 +9,7 @@ use std::time::UNIX_EPOCH;
 use policy::SelectorKind as Kind;
 use serde::{Deserialize, Serialize};
 
-use super::search::terms;
+use super::search::{selector_terms, shown, terms};
 use super::wanted::{Match, Wanted};
 use crate::services::telemetry::{Account, Record, RecordList, Timestamp};
 
@@ -86,20 +86,25 @@ pub(crate) fn is_exact(record: &Record, filter: &str) -> bool {
 }
 
 /// `recordTerms` in `top/page/terms.js` has the same ones.
-fn terms_of(record: &Record) -> impl Iterator<Item = String> {
+fn terms_of(record: &Record) -> Vec<String> {
     let (context, message) = (&record.context, &record.message);
     let texts = [
         &message.message_id,
         &message.correlation_id,
         &context.claimed_name,
     ];
+    let peer = context.peer.ip();
+    let names = selector_terms(|kind| match kind {
+        Kind::Peer => Some(&peer),
+        Kind::Address => shown(&message.address),
+        Kind::Client => shown(&context.client),
+        Kind::User => shown(&context.user),
+        Kind::Group => shown(&context.group),
+        Kind::Vhost => shown(&context.vhost),
+    });
     terms("text", texts.into_iter().flatten())
-        .chain(terms(Kind::User, &context.user))
-        .chain(terms(Kind::Client, &context.client))
-        .chain(terms(Kind::Vhost, &context.vhost))
-        .chain(terms(Kind::Group, &context.group))
-        .chain(terms(Kind::Peer, [context.peer.ip()]))
-        .chain(terms(Kind::Address, &message.address))
+        .chain(names)
+        .collect()
 }
 
 fn sender(account: &Account) -> String {

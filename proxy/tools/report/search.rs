@@ -11,11 +11,13 @@
 //! No filter changes a rule's figures, the timeline's totals, or the number of messages that another default would refuse.
 
 use std::collections::{BTreeSet, HashMap};
+use std::fmt::Display;
 use std::hash::Hash;
 use std::net::IpAddr;
 
 use policy::SelectorKind as Kind;
 use serde::{Deserialize, Serialize};
+use strum::IntoEnumIterator;
 
 use super::attention::{Attention, RowIndex};
 use super::links::linked;
@@ -466,17 +468,31 @@ fn of_client(
     peer: Option<IpAddr>,
 ) -> Terms {
     let joined = (user != Some(name) && id != Some(name)).then_some(name);
-    terms("text", joined)
-        .chain(terms(Kind::User, user))
-        .chain(terms(Kind::Client, id))
-        .chain(terms(Kind::Vhost, vhost))
-        .chain(terms(Kind::Peer, peer))
-        .collect()
+    let names = selector_terms(|kind| match kind {
+        Kind::Peer => shown(&peer),
+        Kind::Client => shown(&id),
+        Kind::User => shown(&user),
+        Kind::Vhost => shown(&vhost),
+        // Only some rows have these, and add them.
+        Kind::Address | Kind::Group => None,
+    });
+    terms("text", joined).chain(names).collect()
+}
+
+/// A term for each kind of selector that has a name. The caller's `match` makes the compiler ask for a new kind.
+pub(super) fn selector_terms<'a>(
+    name: impl Fn(Kind) -> Option<&'a dyn Display>,
+) -> impl Iterator<Item = String> {
+    Kind::iter().flat_map(move |kind| terms(kind, name(kind)))
+}
+
+pub(super) fn shown(name: &Option<impl Display>) -> Option<&dyn Display> {
+    Some(name.as_ref()?)
 }
 
 pub(super) fn terms(
-    kind: impl std::fmt::Display,
-    values: impl IntoIterator<Item: std::fmt::Display>,
+    kind: impl Display,
+    values: impl IntoIterator<Item: Display>,
 ) -> impl Iterator<Item = String> {
     values
         .into_iter()
