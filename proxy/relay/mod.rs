@@ -48,6 +48,7 @@ use self::start::start_client;
 use self::start::time_share::Ticket;
 pub(crate) use self::start::time_share::TimeShare;
 use crate::services::Services;
+use crate::services::boxed::box_in_place;
 use crate::services::logins::UnidentifiedSlot;
 use crate::services::memory::{Memory, Reservation};
 use crate::services::telemetry::Milestone;
@@ -152,15 +153,15 @@ pub(crate) fn serve_client(
 
     let context = Arc::clone(shared);
     let route = Arc::clone(route);
-    let starting = async move {
+    let starting = box_in_place(|| async move {
         let (started, leg) =
             start_client(&context, &route, leg, client, record, handshake, needs).await?;
         let mut pump = establish(&context, started, &leg.broker).await?;
         pump.keep_slot(slot);
         Some(pump)
-    };
+    });
 
-    let starting = within_memory(shared, (connection, peer), starting);
+    let starting = within_memory(shared, (connection, peer), Box::into_pin(starting));
     let connections = &shared.services.lifecycle.connections;
     connections.spawn(run_relay(starting));
 }

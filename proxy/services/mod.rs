@@ -11,6 +11,7 @@
 //! | `traffic` | who sends what, for the tools |
 
 pub(crate) mod blocking;
+pub(crate) mod boxed;
 pub(crate) mod brokers;
 mod hashed;
 pub(crate) mod lifecycle;

@@ -87,7 +87,7 @@ pub(crate) struct Guard {
     /// The first ceiling that the connection exceeded.
     exceeded: Option<Box<Ceiling>>,
     /// The first close that a peer has sent.
-    closed_by: Option<Box<PeerClose>>,
+    closed_by: Option<PeerClose>,
     events: EventQueue,
     /// Whether the relay has been given [`GateEvent::Login`].
     has_reported_login: bool,
@@ -492,13 +492,12 @@ impl Guard {
 
     /// Records the close of a side, with its reason for the log.
     pub(crate) fn record_close(&mut self, side: Side, why: Option<Box<str>>) {
-        self.closed_by
-            .get_or_insert(Box::new(PeerClose { side, why }));
+        self.closed_by.get_or_insert(PeerClose { side, why });
     }
 
     /// See [`GateInfo::closed_by`].
     pub(crate) fn closed_by(&self) -> Option<&PeerClose> {
-        self.closed_by.as_deref()
+        self.closed_by.as_ref()
     }
 
     /// Records a notice for the operator.

@@ -291,6 +291,12 @@ impl Closing {
         self.ending.is_none()
     }
 
+    /// Whether neither an end nor a shutdown has begun.
+    #[inline]
+    pub(super) fn is_calm(&self) -> bool {
+        self.has_not_begun() && !self.is_draining
+    }
+
     /// Whether the sockets are to be closed.
     #[inline]
     pub(super) fn is_over(&self) -> bool {

@@ -25,9 +25,7 @@ pub(in crate::relay) fn advance<S: Socket>(
     parts: &mut ConnectionParts<S>,
     shutdown: &mut Shutdown,
 ) -> bool {
-    let is_ending = !parts.closing.has_not_begun()
-        || parts.closing.is_draining()
-        || parts.gate.ending().is_some();
+    let is_ending = !parts.closing.is_calm() || parts.gate.ending().is_some();
     is_ending && advance_end(cx, parts, shutdown)
 }
 
@@ -167,7 +165,7 @@ pub(in crate::relay) fn turn_facts<S: Socket>(
 /// Records the end of the connection, with the bytes that it has lost.
 #[inline]
 pub(in crate::relay) fn record_end<S: Socket>(
-    mut parts: ConnectionParts<S>,
+    parts: &mut ConnectionParts<S>,
     obstacle: Option<&Obstacle>,
 ) {
     debug_assert!(parts.closing.is_over());

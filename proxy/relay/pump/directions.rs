@@ -214,6 +214,19 @@ impl<S: Socket> Directions<S> {
         }
     }
 
+    /// Whether both await their next frame. A client with TLS never counts as quiet, because it may hold a permit.
+    #[inline(always)]
+    pub(super) fn are_quiet(&mut self) -> bool {
+        let is_quiet = |it: &Forwarder<S>| it.awaits() == Awaited::Input && !it.may_gather();
+        self.both().into_iter().all(is_quiet)
+            && self
+                .sockets
+                .client
+                .as_mut()
+                .and_then(Socket::records)
+                .is_none()
+    }
+
     /// See [`Forwarder::may_gather`].
     #[inline]
     pub(in crate::relay) fn may_gather(&mut self) -> bool {

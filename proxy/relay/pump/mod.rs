@@ -32,6 +32,7 @@ use super::shutdown::Shutdown;
 use super::start::handshake::Handshake;
 use super::start::login::Login;
 use super::{Counted, Relay};
+use crate::services::boxed::box_in_place;
 use crate::services::lifecycle::{Notices, ShutdownStage};
 use crate::services::memory::{Pressure, Rest};
 use crate::services::telemetry::Incident;
@@ -75,7 +76,7 @@ impl<S: Socket> Pump<S> {
         shared: &Arc<Relay>,
     ) -> Box<Self> {
         let (connection, _) = record.client();
-        Box::new(Self {
+        box_in_place(|| Self {
             parts: ConnectionParts {
                 entry: None,
                 directions: Directions::new(client, sources),
@@ -158,8 +159,8 @@ impl<S: Socket> Pump<S> {
 
     /// Records the end of the connection.
     #[expect(clippy::boxed_local, reason = "unboxing would copy the whole pump")]
-    pub(super) fn close(self: Box<Self>) {
-        steps::record_end(self.parts, self.login.obstacle());
+    pub(super) fn close(mut self: Box<Self>) {
+        steps::record_end(&mut self.parts, self.login.obstacle());
     }
 
     /// Logs what has changed on a traced connection.
@@ -193,41 +194,56 @@ impl<S: Socket> Pump<S> {
         self.parts
             .closing
             .set_client_behind(pacer.is_some_and(Pacer::is_behind));
+
+        let now = Instant::now();
+        if let Some(end) = self.rest.end_turn(now) {
+            self.parts.timers.set_at_latest(Deadline::Rest, end);
+        }
+        if !self.is_quiet() {
+            let event = self.attend(cx, meter, now);
+            if event.is_ready() || self.parts.closing.is_over() {
+                return event;
+            }
+        }
+
+        self.login.check_takeover(cx, &mut self.parts, now);
+        self.check_timers(cx, now);
+        Poll::Pending
+    }
+
+    /// Whether the client is logged in, nothing ends, and both directions only await their next frame. That is the
+    /// state after most turns, and [`Pump::attend`] has nothing to do in it.
+    #[inline(always)]
+    fn is_quiet(&mut self) -> bool {
+        self.parts.closing.is_calm()
+            && self.login.is_accepted()
+            && self.parts.directions.are_quiet()
+    }
+
+    /// The part of a turn for a connection that begins, ends, or is within a frame.
+    #[inline(never)]
+    fn attend(&mut self, cx: &mut Context<'_>, meter: &Meter, now: Instant) -> Poll<PumpEvent> {
         if self.parts.closing.is_over() {
             return Poll::Pending;
         }
         if self.parts.directions.need_broker() {
             return Poll::Ready(PumpEvent::NeedsBroker);
         }
-
         self.login.check_handshake(cx, &mut self.parts);
         if self.parts.closing.is_over() {
             return Poll::Pending;
         }
 
-        let now = Instant::now();
-        if let Some(end) = self.rest.end_turn(now) {
-            self.parts.timers.set_at_latest(Deadline::Rest, end);
-        }
-        if let Some(expiry) = self
-            .parts
-            .directions
-            .review_claim(self.parts.shared.memory(), now)
-        {
+        let memory = self.parts.shared.memory();
+        if let Some(expiry) = self.parts.directions.review_claim(memory, now) {
             self.parts.timers.set_at_latest(Deadline::Rest, expiry);
         }
         if self.parts.directions.may_gather() {
             self.gather(now);
         }
-
         if self.parts.closing.needs_looks() {
             self.linger(cx, meter, now);
-            if self.parts.closing.is_over() {
-                return Poll::Pending;
-            }
         }
-        self.login.check_takeover(cx, &mut self.parts, now);
-        self.check_timers(cx, now);
         Poll::Pending
     }
 

@@ -32,6 +32,7 @@ use super::admission::Obstacle;
 use super::closing::Closing;
 use super::quota::RefusingRates;
 use crate::services::Services;
+use crate::services::boxed::box_in_place;
 use crate::services::memory::TableRoom;
 use crate::services::names::ConnectionFields;
 use crate::services::telemetry::{
@@ -108,7 +109,7 @@ impl ConnectionRecord {
     /// A record for a connection with an unknown protocol. Boxed, because a task reserves space for
     /// each value that moves.
     pub(super) fn new(services: &Arc<Services>, connection: u64, peer: SocketAddr) -> Box<Self> {
-        Box::new(Self {
+        box_in_place(|| Self {
             services: Arc::clone(services),
             protocol: services.metrics.protocol(UNKNOWN),
             _active: None,
@@ -491,14 +492,14 @@ impl ConnectionRecord {
     }
 
     /// Counts and logs the end of a connection without a gate, and the ceiling that has caused it.
-    pub(super) fn close_early(self, ending: Ending, ceiling: Option<Ceiling>) {
+    pub(super) fn close_early(mut self, ending: Ending, ceiling: Option<Ceiling>) {
         self.exceeded(ceiling, None);
         self.close(ending, None, None, [0; 2]);
     }
 
     /// Counts and logs the end of a connection, with the received bytes that were not forwarded, by direction.
     pub(super) fn close(
-        mut self,
+        &mut self,
         ending: Ending,
         obstacle: Option<&Obstacle>,
         gate: Option<&dyn Gate>,

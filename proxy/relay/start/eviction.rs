@@ -4,6 +4,7 @@
 
 use std::future::poll_fn;
 use std::net::SocketAddr;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::task::Poll;
 
@@ -19,12 +20,12 @@ use crate::services::telemetry::Incident;
 pub(in crate::relay) fn within_memory<T, F: Future<Output = Option<T>>>(
     shared: &Arc<Relay>,
     (connection, peer): (u64, SocketAddr),
-    start: F,
+    start: Pin<Box<F>>,
 ) -> impl Future<Output = Option<T>> + use<T, F> {
     let shared = Arc::clone(shared);
     let memory = shared.memory();
     let stall = memory.is_limited().then(|| memory.stall(0));
-    let mut running = Some((Box::pin(start), stall));
+    let mut running = Some((start, stall));
 
     poll_fn(move |cx| {
         if let Some((_, Some(stall))) = &mut running

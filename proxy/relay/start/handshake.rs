@@ -18,8 +18,9 @@ use crate::services::logins::UnidentifiedSlot;
 /// The time limit and the slot of a client that the broker has not accepted.
 #[derive(Debug)]
 pub(in crate::relay) struct Handshake {
-    /// Fires at the deadline.
-    time: Pin<Box<Sleep>>,
+    deadline: Instant,
+    /// None until the client has to be waited for. Most logins arrive with their connection.
+    timer: Option<Pin<Box<Sleep>>>,
     /// When the timer was paused because the client waits for its broker or for a turn; none while the timer runs.
     paused_since: Option<Instant>,
     /// The slot among the clients that have not identified themselves.
@@ -32,7 +33,8 @@ impl Handshake {
     /// A timer with this deadline.
     pub(in crate::relay) fn until(deadline: Instant, slot: Option<UnidentifiedSlot>) -> Self {
         Self {
-            time: Box::pin(sleep_until(deadline)),
+            deadline,
+            timer: None,
             paused_since: None,
             slot,
             exceeded: None,
@@ -74,9 +76,12 @@ impl Handshake {
         }
     }
 
-    /// Sets a new deadline for a rejected client to close its connection.
+    /// Moves the deadline, for example so that a rejected client can close its connection.
     pub(super) fn set_deadline(&mut self, deadline: Instant) {
-        self.time.as_mut().reset(deadline);
+        self.deadline = deadline;
+        if let Some(timer) = &mut self.timer {
+            timer.as_mut().reset(deadline);
+        }
     }
 
     /// Pauses the timer while the client waits for its broker or for a turn.
@@ -90,8 +95,7 @@ impl Handshake {
     /// Restarts the timer and extends the deadline by the length of the pause.
     fn resume(&mut self) {
         if let Some(since) = self.paused_since.take() {
-            let deadline = self.time.deadline() + since.elapsed();
-            self.time.as_mut().reset(deadline);
+            self.set_deadline(self.deadline + since.elapsed());
             self.allow_eviction();
         }
     }
@@ -138,7 +142,8 @@ impl Handshake {
         if self.paused_since.is_some() {
             return Poll::Pending;
         }
-        ready!(self.time.as_mut().poll(cx));
+        let timer = || Box::pin(sleep_until(self.deadline));
+        ready!(self.timer.get_or_insert_with(timer).as_mut().poll(cx));
         Poll::Ready(Ending::by(Side::Client, Reason::HandshakeTimeout))
     }
 }

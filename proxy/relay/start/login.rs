@@ -141,6 +141,12 @@ impl Login {
         }
     }
 
+    /// Whether the broker has accepted the client, and the limits of the handshake no longer apply.
+    #[inline]
+    pub(in crate::relay) fn is_accepted(&self) -> bool {
+        self.handshake.is_none()
+    }
+
     /// Looks after a connection that a login may be about to replace.
     #[inline]
     pub(in crate::relay) fn check_takeover<S: Socket>(

@@ -39,6 +39,7 @@ use self::time_share::Ticket;
 use super::pump::Pump;
 use super::record::ConnectionRecord;
 use super::{Needs, Relay};
+use crate::services::boxed::box_in_place;
 use crate::services::telemetry::Milestone;
 use crate::services::traffic::ProblemKind::ClientRejected;
 use crate::sockets::listen::{IncomingClient, Negotiation, Rejection};
@@ -140,7 +141,7 @@ pub(super) async fn start_client(
     let dialled = Arc::clone(&leg);
     let tls = negotiation.tls;
     let dial = Dial::Prepared(Box::new(move |waited| {
-        let dial = Box::pin(async move {
+        let dial = Box::into_pin(box_in_place(|| async move {
             let _needs = needs.broker;
             let attempt = || upstream::connect(&route, &origin, &tls, sizes, is_kept_remote);
             let timeout = || route.timeout_error();
@@ -150,7 +151,7 @@ pub(super) async fn start_client(
                 entry: connected.entry,
                 ends: connected.ends,
             })
-        });
+        }));
         match for_broker {
             Some(ticket) => Box::pin(ticket.run(dial)),
             None => dial,

@@ -82,7 +82,7 @@ async fn a_starting_connection_is_closed_in_an_emergency_and_reported_after_it()
     let (mut client, mut near_client) = duplex(1);
     let start = async move { near_client.read_u8().await.ok() };
     let peer = ([10, 0, 0, 1], 1).into();
-    let mut task = Box::pin(within_memory(&shared, (1, peer), start));
+    let mut task = Box::pin(within_memory(&shared, (1, peer), Box::pin(start)));
     let mut turn = || task.as_mut().poll(&mut Context::from_waker(Waker::noop()));
     assert!(turn().is_pending());
     gauge.set_and_wait(percent(103)).await;
