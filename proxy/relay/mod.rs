@@ -36,7 +36,6 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use gate::protocols::Settings;
 use gate::{Ceiling, Ending, Reason};
 use tokio::net::TcpStream;
-use tokio::time::Instant;
 
 use self::pump::task::run_relay;
 use self::record::ConnectionRecord;
@@ -135,7 +134,7 @@ pub(crate) fn serve_client(
         return record.close_early(Ending::ours(Reason::TooManyConnections), Some(ceiling));
     }
 
-    let deadline = Instant::now() + shared.flags.handshake_timeout;
+    let deadline = record.accepted_at() + shared.flags.handshake_timeout;
     let unidentified_slot = UnidentifiedSlot::new(unidentified, connection);
     let handshake = Handshake::until(deadline, Some(unidentified_slot));
 

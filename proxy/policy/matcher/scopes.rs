@@ -73,6 +73,11 @@ impl Scopes {
 
     /// The scopes that a client is in.
     pub(super) fn of(&self, client: &KnownClient<'_>) -> Vec<ScopeId> {
+        // Most sites have no rules for deliveries, and each login asks for them.
+        if self.all.is_empty() {
+            return Vec::new();
+        }
+
         let mut ids = self.index.find(client.names(), client.groups());
         ids.retain(|id| {
             self.all.get(id.0 as usize).is_some_and(|scope| {

@@ -71,7 +71,7 @@ impl<S: Socket> Pump<S> {
         client: S,
         sources: PerSide<Source>,
         gate: Box<dyn Gate>,
-        record: ConnectionRecord,
+        record: Box<ConnectionRecord>,
         handshake: Handshake,
         shared: &Arc<Relay>,
     ) -> Box<Self> {
@@ -83,7 +83,7 @@ impl<S: Socket> Pump<S> {
                 gate,
                 closing: Closing::default(),
                 timers: Timers::default(),
-                record,
+                record: *record,
                 shared: Arc::clone(shared),
             },
             watch: Watch::default(),

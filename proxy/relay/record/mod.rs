@@ -405,6 +405,10 @@ impl ConnectionRecord {
         (self.details.connection, self.details.peer)
     }
 
+    pub(super) fn accepted_at(&self) -> Instant {
+        self.since
+    }
+
     /// Replaces the socket's address with the client's real address from the PROXY header.
     pub(super) fn set_peer(&mut self, peer: SocketAddr) {
         self.details.peer = peer;

@@ -124,7 +124,7 @@ pub(in crate::relay) async fn start_relay<'a, S: Socket + Send + 'a>(
         client: source,
         broker: greeting,
     };
-    let pump = Pump::new(client, sources, gate, *record, handshake, shared);
+    let pump = Pump::new(client, sources, gate, record, handshake, shared);
     Some(StartedRelay {
         pump,
         dial,

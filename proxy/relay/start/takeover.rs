@@ -110,13 +110,17 @@ impl Takeover {
         // The turns of a hold have forwarded nothing.
         self.last_forwarded = None;
 
-        // The wait is a part of `--connect-timeout`, and must leave time for the dial. An outage does not prolong it,
-        // because a script's logins would then all reach the broker when it is back, and cut each other off.
-        let deadline = Instant::now() + MAX_WAIT.min(shared.flags.connect_timeout / 2);
         let releases = [
             self.earlier_login.take(),
             self.registration.ask(self.client),
         ];
+        if releases.iter().all(Option::is_none) {
+            return;
+        }
+
+        // The wait is a part of `--connect-timeout`, and must leave time for the dial. An outage does not prolong it,
+        // because a script's logins would then all reach the broker when it is back, and cut each other off.
+        let deadline = Instant::now() + MAX_WAIT.min(shared.flags.connect_timeout / 2);
         for release in releases.into_iter().flatten() {
             record.reached(Milestone::AwaitingOldConnection, Some(gate));
             // Most logins do not wait, so their task reserves no space for the timers.

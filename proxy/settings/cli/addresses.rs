@@ -1,7 +1,7 @@
 //! The addresses of listeners and brokers, as people type them.
 
 use std::fmt;
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use super::{TypedFlag, without_password};
 
@@ -98,13 +98,27 @@ pub(super) fn split_listener(text: &str) -> Option<(SocketAddr, &str)> {
 pub(crate) struct Upstream {
     /// A name or an address; an IPv6 address has no brackets here.
     pub host: String,
+    /// The host, unless it is a name.
+    ip: Option<IpAddr>,
     /// The TCP port; not 0.
     pub port: u16,
 }
 
+impl Upstream {
+    pub(crate) fn new(host: String, port: u16) -> Self {
+        let ip = host.parse().ok();
+        Self { host, ip, port }
+    }
+
+    /// None if the host is a name, which needs a look-up.
+    pub(crate) fn ip(&self) -> Option<IpAddr> {
+        self.ip
+    }
+}
+
 impl fmt::Display for Upstream {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { host, port } = self;
+        let Self { host, port, .. } = self;
         if host.contains(':') {
             write!(f, "[{host}]:{port}")
         } else {
@@ -177,10 +191,9 @@ pub(super) fn upstream(value: &str) -> Result<Upstream, String> {
 
 fn host_and_port(value: &str) -> Option<Upstream> {
     let (name, port) = value.rsplit_once(':')?;
-    Some(Upstream {
-        host: host(if name.is_empty() { "127.0.0.1" } else { name })?,
-        port: port.parse().ok().filter(|_| !port.starts_with('+'))?,
-    })
+    let host = host(if name.is_empty() { "127.0.0.1" } else { name })?;
+    let port = port.parse().ok().filter(|_| !port.starts_with('+'))?;
+    Some(Upstream::new(host, port))
 }
 
 /// The default port of a broker's URL, and whether it uses TLS.

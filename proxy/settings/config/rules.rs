@@ -4,7 +4,7 @@
 //! that connects to itself, or a client without any time to identify itself.
 
 use std::fmt::Display;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use policy::ByteSize;
@@ -220,15 +220,15 @@ fn overlap(one: SocketAddr, other: SocketAddr) -> bool {
 /// Whether a connection to `upstream` certainly reaches `listen`. Names are not resolved, and the
 /// addresses of this machine are not looked up.
 fn leads_to(upstream: &Upstream, listen: SocketAddr) -> bool {
-    let here = match upstream.host.parse::<IpAddr>() {
+    let here = match upstream.ip() {
         // A connection to the wildcard address reaches this machine.
-        Ok(ip) if ip.is_unspecified() || ip.is_loopback() => {
+        Some(ip) if ip.is_unspecified() || ip.is_loopback() => {
             listen.ip() == ip
                 || listen.ip().is_unspecified()
                 || (ip.is_unspecified() && listen.ip().is_loopback())
         }
-        Ok(ip) => listen.ip() == ip,
-        Err(_) => {
+        Some(ip) => listen.ip() == ip,
+        None => {
             upstream.host.eq_ignore_ascii_case("localhost")
                 && (listen.ip().is_loopback() || listen.ip().is_unspecified())
         }

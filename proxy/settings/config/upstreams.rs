@@ -1,6 +1,6 @@
 //! Routes that are valid one by one, but may not do what the operator expects.
 
-use std::net::{IpAddr, UdpSocket};
+use std::net::UdpSocket;
 
 use certs::ClientAuth;
 use parsers::proxy_protocol::Version;
@@ -95,14 +95,14 @@ fn may_loop(route: &ListenerConfig, upstream: &Upstream) -> bool {
     if !listen.ip().is_unspecified() || listen.port() != upstream.port {
         return false;
     }
-    match upstream.host.parse::<IpAddr>() {
+    match upstream.ip() {
         // Connecting a UDP socket sends nothing. It shows the source that the host would use.
-        Ok(ip) => UdpSocket::bind((listen.ip(), 0)).is_ok_and(|socket| {
+        Some(ip) => UdpSocket::bind((listen.ip(), 0)).is_ok_and(|socket| {
             let connected = socket.connect((ip, upstream.port));
             let source = connected.and_then(|()| socket.local_addr());
             source.is_ok_and(|it| it.ip().to_canonical() == ip.to_canonical())
         }),
-        Err(_) => rustix::system::uname()
+        None => rustix::system::uname()
             .nodename()
             .to_bytes()
             .eq_ignore_ascii_case(upstream.host.as_bytes()),

@@ -84,11 +84,7 @@ impl Route {
     /// The broker's name; none if it needs no look-up.
     fn name(&self) -> Option<Arc<BrokerName>> {
         let upstream = self.destination.upstream()?;
-        upstream
-            .host
-            .parse::<IpAddr>()
-            .is_err()
-            .then(|| BrokerName::of(upstream))
+        upstream.ip().is_none().then(|| BrokerName::of(upstream))
     }
 
     /// The broker's address for the log.
@@ -218,7 +214,7 @@ async fn connect_to_any(
     upstream: &Upstream,
     purpose: DialPurpose,
 ) -> Result<Opened, ConnectError> {
-    if let Ok(ip) = upstream.host.parse() {
+    if let Some(ip) = upstream.ip() {
         let address = SocketAddr::new(ip, upstream.port);
         return sources.open(address, purpose).await;
     }
@@ -234,9 +230,9 @@ async fn connect_to_any(
 
 /// The addresses of a broker, without a look-up.
 fn known_addresses(upstream: &Upstream) -> Option<Vec<SocketAddr>> {
-    match upstream.host.parse() {
-        Ok(ip) => Some(vec![SocketAddr::new(ip, upstream.port)]),
-        Err(_) => BrokerName::of(upstream).last_known(),
+    match upstream.ip() {
+        Some(ip) => Some(vec![SocketAddr::new(ip, upstream.port)]),
+        None => BrokerName::of(upstream).last_known(),
     }
 }
 

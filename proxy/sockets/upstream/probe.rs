@@ -212,7 +212,7 @@ impl BrokerProbes {
                     let port = broker.parse::<SocketAddr>().ok()?.port();
                     // The text keeps the scope of a link-local address.
                     let host = broker.rsplit_once(':')?.0.trim_matches(['[', ']']).into();
-                    Upstream { host, port }
+                    Upstream::new(host, port)
                 }
             };
             Some((&**route, upstream))

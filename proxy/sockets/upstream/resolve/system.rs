@@ -21,7 +21,7 @@ pub(super) enum LookupQuestion {
 pub(super) type LookupAnswer = Result<Vec<SocketAddr>, Arc<io::Error>>;
 
 pub(super) async fn ask(
-    Upstream { host, port }: Upstream,
+    Upstream { host, port, .. }: Upstream,
     question: LookupQuestion,
 ) -> LookupAnswer {
     let mut host = host.to_string();
