@@ -211,8 +211,8 @@ impl<S: Socket> Pump<S> {
         Poll::Pending
     }
 
-    /// Whether the client is logged in, nothing ends, and both directions only await their next frame. That is the
-    /// state after most turns, and [`Pump::attend`] has nothing to do in it.
+    /// Whether the client is logged in, nothing ends, and both directions only await their next frame. Most turns
+    /// end like this, and then skip [`Pump::attend`].
     #[inline(always)]
     fn is_quiet(&mut self) -> bool {
         self.parts.closing.is_calm()
