@@ -2,11 +2,15 @@
 //!
 //! Each case runs twice, and the difference is the cost of the further repetitions. `PROFILES` names a folder for
 //! callgrind's files.
+//!
+//! sizegate looks closer at the first 128 messages of a connection in each second. So a run that the machine holds up
+//! costs more: with 100 round trips a second, a fifth more in AMQP 1.0. Such a run is repeated.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use wire::mqtt::{Connect, DISCONNECT, Version::V311, sized_publish};
 
@@ -100,17 +104,18 @@ fn count(name: &str, title: &str, case: Case) -> f64 {
         let profile = folder.map_or("/dev/null".into(), |folder| {
             format!("{folder}/{name}.{title}.{repetitions}")
         });
-        run(name, case, repetitions, &profile)
+        let mut runs = std::iter::repeat_with(|| run(name, case, repetitions, &profile));
+        let quick = runs.by_ref().take(MAX_RUNS - 1).find(|run| !run.is_held_up);
+        quick.or_else(|| runs.next()).unwrap().instructions
     };
     (run(more) - run(fewer)) / f64::from(more - fewer)
 }
 
-/// All instructions from the start of a proxy to its end.
-fn run(name: &str, case: Case, repetitions: u32, profile: &str) -> f64 {
+fn run(name: &str, case: Case, repetitions: u32, profile: &str) -> Run {
     // The proxy inherits it, and cannot raise it under valgrind.
     raise_descriptor_limit();
     let log = tempfile::NamedTempFile::new().unwrap();
-    let mut tls = None;
+    let (mut tls, mut is_held_up) = (None, false);
     let mut start = |broker| {
         Proxy::spawn(|folder, address| {
             tls = (case == Case::TlsRoundTrip).then(|| certificate(folder));
@@ -166,12 +171,28 @@ fn run(name: &str, case: Case, repetitions: u32, profile: &str) -> f64 {
             tls,
         };
         for mut client in load.connect() {
+            let began = Instant::now();
             (0..repetitions).for_each(|_| _ = client.send(0));
+            is_held_up = began.elapsed() > MAX_ROUND_TRIP * repetitions;
         }
         proxy.stop();
     }
-    collected(&std::fs::read_to_string(log).unwrap())
+    Run {
+        instructions: collected(&std::fs::read_to_string(log).unwrap()),
+        is_held_up,
+    }
 }
+
+struct Run {
+    /// From the start of a proxy to its end.
+    instructions: f64,
+    is_held_up: bool,
+}
+
+/// On average. At this pace, the closer look adds less than 5 %.
+const MAX_ROUND_TRIP: Duration = Duration::from_millis(1);
+/// The last run counts, however slow it was.
+const MAX_RUNS: usize = 4;
 
 /// Lets more users send to more topics than the tables can list.
 fn fill_tables(proxy: SocketAddr) {
