@@ -24,7 +24,7 @@ pub(crate) fn refusals(args: &RefusalsArgs) -> Result<EarlyExit, EarlyExit> {
 
     let filter = args.filter.as_deref().unwrap_or_default().trim();
     let found = FoundRecords::search(&list, filter, usize::MAX);
-    let coverage = printable(&found.coverage());
+    let coverage = printable(&found.coverage().to_string());
     let found = Vec::from_iter(found.records.iter().map(|record| &**record));
 
     if args.json {

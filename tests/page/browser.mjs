@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { after, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
+import { answerTo } from "./answers.mjs";
 import { busySite } from "./busy-site.mjs";
 import { startBroker } from "./mqtt.mjs";
 import { startSizegate, stopAll } from "./processes.mjs";
@@ -111,6 +112,8 @@ export class Visit {
   /** Opens the program's page with the made-up report. */
   async open(fragment = "") {
     await this.page.route("**/live.json*", route => this.fault ? this.fault(route) : route.fulfill({ json: this.report }));
+    await this.page.route("**/page.json*", async route =>
+      this.fault ? this.fault(route) : route.fulfill({ contentType: "application/json", body: await answerTo(route.request().url(), this.report) }));
     await this.openReal(`${idle.url}#${fragment}`);
   }
 
@@ -127,7 +130,11 @@ export class Visit {
       addEventListener("hashchange", () => done(true), { once: true });
       location.hash = hash;
     }), `#${fragment}`);
+    await this.settle();
   }
+
+  /** Waits until the page has the answer to the latest choice, or knows that it gets none. */
+  settle = () => this.page.locator("body[aria-busy=true]").waitFor({ state: "detached" });
 
   /** Waits until the page has drawn the made-up report anew. */
   async refresh() {
@@ -147,7 +154,10 @@ export class Visit {
   shows = (selector, text) => this.page.locator(selector, { hasText: text }).waitFor();
 
   /** @type {(selector: string) => Promise<string[]>} */
-  texts = async selector => (await this.page.locator(selector).allInnerTexts()).map(text => text.replace(/\s+/g, " ").trim());
+  texts = async selector => {
+    await this.settle();
+    return (await this.page.locator(selector).allInnerTexts()).map(text => text.replace(/\s+/g, " ").trim());
+  };
 
   /** @type {(selector: string, ...parts: string[]) => Promise<void>} Asserts that these texts are there now. */
   has = async (selector, ...parts) => {

@@ -152,7 +152,7 @@ const refusal = (client, address, age) => ({ ...message(client, address, age), d
 
 /** @param {Oversized} row */
 const recordOf = ({ user, client, vhost, peer, direction, address, size, limit, rule, age_seconds: age }) => ({
-  timestamp: new Date((MINUTE + 30 - age) * 1000).toISOString(), messages: 1, connection: 7, peer: `${peer}:40000`, verdict: "denied",
+  timestamp: new Date((MINUTE + 30 - age) * 1000).toISOString(), messages: 1, connection: 7, peer: `${peer}:40000`, verdict: "denied", action: "reject",
   user, client, vhost, direction, address, size, limit, rule,
 });
 

@@ -1,15 +1,9 @@
 // The same filters against the page and against `sizegate top`.
 
-/** @import { bestTable, findMatches, isExact } from "../../proxy/tools/top/page/filter.js" */
-/** @import { Report } from "../../proxy/tools/top/page/report.js" */
-/** @import { matchingRecords } from "../../proxy/tools/top/page/search.js" */
-/** @import { View } from "../../proxy/tools/top/page/view.js" */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { connect } from "node:net";
-import { tmpdir } from "node:os";
-import { broker, idle, pageTest, reportWhen } from "./browser.mjs";
+import { broker, pageTest, reportWhen } from "./browser.mjs";
 import { publish } from "./mqtt.mjs";
 import { PROGRAM, startSizegate } from "./processes.mjs";
 
@@ -90,82 +84,3 @@ pageTest("a filter keeps the same rows on the page and in top", async visit => {
     assert.equal(found.join(" "), expected, filter);
   }
 });
-
-pageTest("thousands of filters keep the same rows of one report on the page and in top", async (visit, page) => {
-  const { report, filters, kept } = casesOfTop();
-  // Drawing each table for each filter would take minutes, so the page's script hands out what the tables call.
-  const html = await (await fetch(idle.url)).text();
-  const body = html.replace("</script>", ";window.script = { view, findMatches, bestTable, isExact, matchingRecords };</script>");
-  await page.route(idle.url, route => route.fulfill({ contentType: "text/html; charset=utf-8", body }));
-  visit.report = report;
-  await visit.open();
-
-  // Playwright passes one text much faster than many small values.
-  /** @type {Kept[]} */
-  const shown = JSON.parse(await page.evaluate(keptOnPage, JSON.stringify({ report, filters })));
-  assert.ok(filters.length >= 2000, `only ${filters.length} filters`);
-  assert.deepEqual(Object.keys(shown[0]).sort(), Object.keys(kept[0]).sort());
-
-  const differences = filters.flatMap((filter, at) => Object.keys(kept[at]).flatMap(table => {
-    const [onPage, inTop] = [shown[at][table], kept[at][table]].map(rows => [...rows].sort().join(", "));
-    return onPage === inTop ? [] : `${JSON.stringify(filter)} in ${table}: the page keeps [${onPage}], top keeps [${inTop}]`;
-  }));
-  assert.ok(!differences.length, `${differences.length} differences, such as:\n${differences.slice(0, 20).join("\n")}`);
-});
-
-/** @typedef {Record<string, string[]>} Kept The rows of each table, named as in `filter_cases.rs`. */
-
-/** @returns {{report: Report, filters: string[], kept: Kept[]}} */
-function casesOfTop() {
-  const folder = mkdtempSync(`${tmpdir()}/sizegate-`);
-  process.on("exit", () => rmSync(folder, { recursive: true }));
-  const env = { ...process.env, SIZEGATE_TEST_FILTER_CASES: `${folder}/cases.json` };
-  execFileSync("cargo", ["test", "--locked", "--workspace", "--quiet", "--lib", "page::filter_cases"], { env, encoding: "utf8" });
-  return JSON.parse(readFileSync(env.SIZEGATE_TEST_FILTER_CASES, "utf8"));
-}
-
-/**
- * Runs in the page.
- * @param {string} json has a report and the filters
- */
-function keptOnPage(json) {
-  /** @type {{report: Report, filters: string[]}} */
-  const { report, filters } = JSON.parse(json);
-  /** @type {{view: View, findMatches: typeof findMatches, bestTable: typeof bestTable, isExact: typeof isExact}
-   *   & {matchingRecords: typeof matchingRecords}} */
-  const script = Reflect.get(window, "script");
-  const paths = new Map();
-  /** @type {(value: unknown, path: string) => void} */
-  const addPaths = (value, path) => {
-    if (typeof value !== "object" || value === null) return;
-    paths.set(value, path.slice(1));
-    for (const [key, inner] of Object.entries(value)) addPaths(inner, `${path}/${key}`);
-  };
-  addPaths(report, "");
-  /** @param {object[]} rows */
-  const pathsOf = rows => rows.map(row => paths.get(row));
-
-  return JSON.stringify(filters.map(filter => {
-    Object.assign(script.view, { filter, span: "day" });
-    const matches = script.findMatches(report);
-    const tables = /** @type {const} */ (["users", "clients", "addresses", "largest", "rules", "attention", "oversized", "problems"]);
-    const lists = report.timeline.hour.flatMap(slot => [slot.senders, slot.receivers]).map(matches.inSlot);
-    /** @param {View["way"]} way */
-    const overOtherLimits = way => {
-      script.view.way = way;
-      return report[way].other_limits.flatMap((other, position) => other.day.clients.flatMap(sender => {
-        const messages = matches.overOtherLimit(sender, position);
-        return messages ? `${position} ${sender.name} ${messages}` : [];
-      }));
-    };
-    return {
-      ...Object.fromEntries(tables.map(table => [table, pathsOf(matches[table])])),
-      timeline: pathsOf(lists.flatMap(({ users, clients }) => [...users, ...clients])),
-      records: pathsOf(script.matchingRecords(report.records.records, filter)).map((path, rank) => `${rank} ${path}`),
-      exact: pathsOf([...report.by_user, ...report.by_client, ...report.by_address].filter(script.isExact)),
-      best_table: [script.bestTable(report, matches)],
-      over_sent: overOtherLimits("sent"),
-      over_received: overOtherLimits("received"),
-    };
-  }));
-}

@@ -1,6 +1,6 @@
 // The programs that the tests start. They end with the tests at the latest.
 
-/** @import { ChildProcess } from "node:child_process" */
+/** @import { ChildProcess, ChildProcessWithoutNullStreams } from "node:child_process" */
 import { spawn } from "node:child_process";
 import { resolve } from "node:path";
 
@@ -13,13 +13,19 @@ const children = [];
 export const stopAll = () => children.forEach(child => child.kill());
 process.on("exit", stopAll);
 
+/** @type {(program: string, words: string[], env?: NodeJS.ProcessEnv) => ChildProcessWithoutNullStreams} */
+export function run(program, words, env) {
+  const child = spawn(program, words, { env: { ...process.env, ...env } });
+  children.push(child);
+  return child;
+}
+
 /**
  * Starts a program, and waits until its output matches.
  * @type {(program: string, words: string[], ready: RegExp) => Promise<{child: ChildProcess, match: string[]}>}
  */
 export const start = (program, words, ready) => new Promise((done, fail) => {
-  const child = spawn(program, words);
-  children.push(child);
+  const child = run(program, words);
   let output = "";
   for (const stream of [child.stdout, child.stderr]) {
     stream.on("data", text => {

@@ -32,7 +32,7 @@ pageTest("without traffic, the page says what to do next", async (visit, page) =
   }
 });
 
-pageTest("names with markup stay text, and the page asks for nothing but its report", async (visit, page) => {
+pageTest("names with markup stay text, and the page asks for nothing but its figures", async (visit, page) => {
   const { url, listen } = await startSizegate(broker, "--max-message-size=1Ki");
   const sender = { user: "<img src=u>", client: "\"><img src=c>&amp;", topic: "</script><img src=t>" };
   await publish(listen, { ...sender, sizes: [100, 70_000] });
@@ -49,7 +49,7 @@ pageTest("names with markup stay text, and the page asks for nothing but its rep
   await page.click("td[data-key=Client] a:visible >> nth=0");
   await visit.has("dialog", `Client id ${sender.client}`, sender.topic);
   assert.equal(await page.locator("img").count(), 0);
-  assert.deepEqual([...paths], [url, `${url}live.json`]);
+  assert.deepEqual([...paths], [url, `${url}page.json`, `${url}live.json`]);
   assert.match((await fetch(url)).headers.get("content-security-policy") ?? "",
     /^default-src 'none'; script-src 'sha256-[^' ]+'; style-src 'sha256-[^' ]+'; connect-src 'self';/);
 });
@@ -67,7 +67,7 @@ pageTest("the busiest client is one click from its own selector", async (visit, 
   await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
   for (const [at, selector] of [String.raw`'user:a,client:b it'\''s  c'`, String.raw`'user:a b,client:it'\''s  c'`].entries()) {
     await page.locator("#state .name").nth(at).click();
-    await visit.has("dialog", "For this client, add --limit SELECTOR=SIZE, --rate SELECTOR=RATE or --deny SELECTOR");
+    await visit.has("dialog", "for --limit SELECTOR=SIZE, --rate SELECTOR=RATE or --deny SELECTOR");
     await page.click("dialog >> text='Copy'");
     await visit.shows("dialog button", "Copied");
     assert.equal(await page.evaluate(() => navigator.clipboard.readText()), selector);
@@ -87,7 +87,7 @@ pageTest("an entry leads to the selector of its only client", async (visit, page
   await visit.has("#attention", "1 refused sensor › meter3", "Near its limit camera › cam1");
   for (const [user, client] of [clients[0], clients[2]]) {
     await page.click(`#attention >> text=${user} › ${client}`);
-    await visit.has("dialog", `Selector user:${user},client:${client}`, `Largest went to site/${client}`);
+    await visit.has("dialog", `Selector user:${user},client:${client}`, ` ago, to site/${client}`);
     await page.click("#close");
   }
 });

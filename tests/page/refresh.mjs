@@ -141,3 +141,44 @@ pageTest("open details show an outage, and their figures look stale", async (vis
   await visit.refresh();
   assert.equal(await look(), "none");
 });
+
+pageTest("a paused page keeps its figures while details are opened, and a filter loads new ones once", async (visit, page) => {
+  await visit.open();
+  await page.click("text='Pause'");
+  visit.report.connections = 678;
+  await page.clock.runFor(20_000);
+  await page.click("#busiest >> text=orders");
+  await visit.has("dialog", "User orders paused, 0 s old");
+  await page.click("#close");
+  await page.locator("dialog").waitFor({ state: "hidden" });
+  await visit.has("body", "paused, 20 s old", "Clients 345");
+
+  await page.fill("#filter", "shop");
+  await visit.has("body", "paused, 0 s old", "Clients 678");
+  await page.clock.runFor(20_000);
+  assert.deepEqual(await visit.requests(), ["/page.json", "/page.json?details=user&name=orders", "/page.json?filter=shop"]);
+});
+
+pageTest("a reader who types has one request at a time, and gets the answer to the last letter", async (visit, page) => {
+  await visit.open();
+  /** @type {PromiseWithResolvers<Route>} */
+  const { promise: stalled, resolve } = Promise.withResolvers();
+  visit.fault = resolve;
+  await page.keyboard.type("/shop");
+  assert.equal(await page.innerText("#freshness"), "loading");
+  visit.fault = undefined;
+  await (await stalled).abort();
+  assert.deepEqual(await visit.column("Busiest users", "User"), ["orders", "search"]);
+  assert.deepEqual(await visit.requests(), ["/page.json", "/page.json?filter=s", "/page.json?filter=shop"]);
+});
+
+pageTest("without sizegate, the tabs and their orders still work", async (visit, page) => {
+  await visit.open();
+  visit.fault = route => route.abort();
+  await page.clock.runFor(2000);
+  await visit.shows("#outage", "does not answer");
+  await visit.go("/traffic?by=clients");
+  await page.click("#traffic-tab th >> text='Largest'");
+  assert.equal((await visit.column("Clients", "Client"))[0], "uploader › uploader-0777");
+  assert.doesNotMatch(await page.innerText("#outage"), /latest choice/);
+});

@@ -33,7 +33,7 @@ pageTest("an id finds its own record on the first screen, before a later one tha
   await visit.has("#found", "sizegate has no such record.", "complete since");
 });
 
-pageTest("a device has only its own records, also behind a flood and while sizegate is away", async (visit, page) => {
+pageTest("a device has only its own records, also behind a flood, and a search waits while sizegate is away", async (visit, page) => {
   const { url, listen } = await startSizegate(broker, "--max-message-size=1Ki");
   await publish(listen, { user: "sensor", client: "meter7", topic: "dump", sizes: [2000] });
   await reportWhen(url, report => report.records.matches === 1);
@@ -51,7 +51,7 @@ pageTest("a device has only its own records, also behind a flood and while sizeg
 
   await page.route("**/*.json*", route => route.abort());
   await visit.go("/refusals", "meter");
-  await visit.has("main", "Show all 21", "only the matches among the newest records");
+  await visit.has("main", "sizegate does not answer", "not yet those for your latest choice", "51 refused");
   await page.unrouteAll({ behavior: "wait" });
   await visit.poll();
   await visit.shows("main", "Show all 51");
@@ -101,7 +101,7 @@ pageTest("a client without a row is not taken for those with a longer name", asy
     await visit.has("main", "“sensor-078” has no row among the clients, whose table is full.", "sensor › sensor-0781");
     assert.doesNotMatch(await page.innerText("main"), /Total of/);
     await visit.go(view, "*sensor-078*");
-    await visit.has("main", "Total of these rows: at least");
+    await visit.has("main", "Total of these rows: ≥ ");
   }
 
   const idle = visit.report.by_client.find(row => row.client === "sensor-0789");

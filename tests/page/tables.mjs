@@ -45,7 +45,7 @@ pageTest("each column sorts both ways, and explains itself", async (visit, page)
   await page.click("th >> text='Largest'");
   await visit.refresh();
   assert.deepEqual(await visit.column("Busiest users", "Largest"), ["17.8 MB", "2 MiB", "1.5 MiB", "1.5 MiB", "4 KiB"]);
-  await visit.has("[role=tooltip]", "The largest message, rounded up");
+  await visit.has("[role=tooltip]", "The largest message (and its age)");
   await page.keyboard.press("Tab");
   await visit.has("[role=tooltip]", "as a share of its limit");
 

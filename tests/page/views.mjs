@@ -96,7 +96,7 @@ pageTest("the limits have the histogram, its slider and the suggestion", async (
   await visit.has("#effect", "512 KiB would refuse at most 146", "only since the reload 2 min ago");
   await page.press("#limit", "ArrowRight");
   await visit.has("#effect", "1 MiB would refuse at least 46");
-  assert.deepEqual(await visit.requests(), ["/live.json?suggestion=no", "/live.json", "/live.json?suggestion=no"]);
+  assert.deepEqual(await visit.requests(), ["/page.json", "/live.json", "/page.json"]);
 
   await page.click("#update");
   await visit.shows("#suggestion", "8Mi");
@@ -109,8 +109,8 @@ pageTest("the limits have the histogram, its slider and the suggestion", async (
 pageTest("a name opens its details, and Escape returns to it", async (visit, page) => {
   await visit.open("/overview?filter=sensor-0777");
   await page.click("#busiest >> text=sensor › sensor-0777");
-  await visit.has("dialog", "Client id sensor-0777 Vhost iot From 10.0.4.1", "Limit 1 MiB, by --max-message-size",
-    "2 MiB (2,097,152 bytes), 3 min ago", "roof/dump --max-message-size refused", "complete since Dec 29, 14:10:00",
+  await visit.has("dialog", "Client id sensor-0777 Vhost iot From 10.0.4.1", "Sent: limit 1 MiB, set by --max-message-size",
+    "2 MiB (2,097,152 bytes), 200 % of the limit, 3 min ago", "roof/dump --max-message-size refused", "complete since Dec 29, 14:10:00",
     "With MQTT 5.0 or AMQP 1.0", "may hold back", "client unresponsive");
   await page.click("dialog dd >> text='sensor'");
   await visit.has("dialog", "User sensor", "828,000 messages", "Show all 60");
@@ -160,7 +160,7 @@ pageTest("a period that the start has cut names the start, and slots have sizega
     await visit.has("#slot strong", minute);
   }
   await visit.go("/refusals?details=user&name=orders");
-  await visit.has("dialog", "Logins 2 since 14:08", "Since 14:08 1,036,800 messages");
+  await visit.has("dialog", "2 logins since 14:08", "In all 337.5 MiB in 43,200 messages, 45 over the limit, peak 24 msg/s; since 14:08");
   assert.doesNotMatch(await page.innerText("dialog") + await page.innerText("main"), /last (hour|day)/i);
 });
 
@@ -171,7 +171,7 @@ pageTest("addresses are sorted by their estimated load", async (visit, page) => 
   await page.click("th >> text=Messages");
   assert.deepEqual(await visit.column("Addresses", "Messages"), ["≈ 830,000", "≈ 43,000", "≈ 29,000", "≈ 3,600", "–"]);
   await page.click("td >> text=sensor/data");
-  await visit.has("dialog", "in ≈ 830,000 messages in the last hour");
+  await visit.has("dialog", "Messages ≈ 830,000", "in the last hour are estimates");
 });
 
 pageTest("another default names only the messages in the vhost of the filter", async visit => {
@@ -214,7 +214,7 @@ pageTest("an incident shows its clients, and marks what is outdated", async (vis
   assert.deepEqual((await visit.column("Problems", "Client")).slice(3), ["sensor › <b>gw-hall", "sensor › twin", "6 addresses, 12 ids", ""]);
   await visit.has("main", "rule deleted; --deny user:sensor", "--rate 1msg/s; this client is in debt");
   await visit.go("/refusals");
-  await visit.has("main", "--limit user:orders=2Mi (rule changed)");
+  await visit.has("main", "--limit user:orders=2Mi refused; rule changed");
 });
 
 pageTest("the peak is the tallest bar, also if that is the current one", async (visit, page) => {
@@ -249,7 +249,7 @@ pageTest("the title and the header name the listener", async (visit, page) => {
 pageTest("the overview only counts what has ended, and its tabs still list that", async (visit, page) => {
   visit.report.attention = visit.report.attention.slice(0, 3).map(item => ({ ...item, recency: "ended", outdated: "ended" }));
   await visit.open();
-  assert.deepEqual(await visit.texts("#attention"), ["Nothing needs attention now. 3 earlier; see Problems and Refusals."]);
+  assert.deepEqual(await visit.texts("#attention"), ["Nothing needs attention now. 3 earlier; see Refusals and Problems."]);
   await page.click("#attention >> text=Refusals");
   await visit.has("main", "orders 45 refused");
 });

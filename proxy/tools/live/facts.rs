@@ -31,7 +31,7 @@ pub(crate) fn filter_in(uri: &hyper::Uri) -> String {
     within_ceiling(&filter).to_owned()
 }
 
-fn within_ceiling(filter: &str) -> &str {
+pub(crate) fn within_ceiling(filter: &str) -> &str {
     let (start, _) = filter.split_at(filter.floor_char_boundary(MAX_FILTER));
     start
 }
@@ -75,9 +75,8 @@ pub(crate) enum LiveQuestion {
 impl Facts {
     /// The answer as JSON. It is made on another thread, because that takes several milliseconds.
     pub(crate) async fn answer(self, question: LiveQuestion) -> Result<String, BlockingError> {
-        // Without a check, an outage would stay unknown until a client tries to connect.
         if let LiveQuestion::Report(_) = question {
-            self.probes.are_reachable().await;
+            self.check_brokers().await;
         }
 
         run_blocking(move || match question {
@@ -96,6 +95,11 @@ impl Facts {
             LiveQuestion::Checks => unreachable!("the socket lets its `Site` answer"),
         })
         .await
+    }
+
+    /// Precedes a report. Otherwise an outage would stay unknown until a client tries to connect.
+    pub(crate) async fn check_brokers(&self) {
+        self.probes.are_reachable().await;
     }
 
     /// The first records that match a filter, as JSON. The search runs on another thread too.

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::search::{selector_terms, shown, terms};
 use super::wanted::{Match, Wanted};
 use crate::services::telemetry::{Account, Record, RecordList, Timestamp};
+use crate::tools::shared::rich::{Run, Text};
 
 /// The answer to a search.
 #[derive(Debug, Serialize, Deserialize)]
@@ -56,14 +57,12 @@ impl FoundRecords {
     }
 
     /// Says since when no record is missing.
-    pub(crate) fn coverage(&self) -> String {
-        let since = to_the_second(self.complete_since);
-        let mut text = format!("The records are complete since {since}.");
+    pub(crate) fn coverage(&self) -> Text {
+        let mut text = Text::of("The records are complete since ") + moment(self.complete_since);
         for (sender, until) in &self.shortened {
-            let until = to_the_second(*until);
-            text += &format!(" Those of {sender} are complete only after {until}.");
+            text = text + format!(". Those of {sender} are complete only after ") + moment(*until);
         }
-        text
+        text + "."
     }
 }
 
@@ -85,7 +84,6 @@ pub(crate) fn is_exact(record: &Record, filter: &str) -> bool {
     Wanted::new(filter).compare(terms_of(record)) == Match::Exact
 }
 
-/// `recordTerms` in `top/page/terms.js` has the same ones.
 fn terms_of(record: &Record) -> Vec<String> {
     let (context, message) = (&record.context, &record.message);
     let texts = [
@@ -118,9 +116,21 @@ fn sender(account: &Account) -> String {
     }
 }
 
+pub(crate) fn moment(time: Timestamp) -> Text {
+    let moment = seconds_of(time);
+    Run::Moment { moment }.into()
+}
+
 /// A time as in the log, without its fraction.
 pub(crate) fn to_the_second(time: Timestamp) -> String {
-    humantime::format_rfc3339_seconds(time.0.max(UNIX_EPOCH)).to_string()
+    moment(time).to_string()
+}
+
+/// The seconds since 1970.
+pub(crate) fn seconds_of(time: Timestamp) -> u64 {
+    time.0
+        .duration_since(UNIX_EPOCH)
+        .map_or(0, |it| it.as_secs())
 }
 
 /// The records in each report.

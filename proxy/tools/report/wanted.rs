@@ -1,6 +1,4 @@
 //! Compares what was typed into a search with the [terms](super::search) of a row or a record.
-//!
-//! `top/page/terms.js` does the same in a browser. `tests/page/filter.mjs` requires the same results of both.
 
 use std::borrow::Cow;
 use std::net::IpAddr;
@@ -11,14 +9,14 @@ use super::search::{selectors, split_selector};
 use crate::tools::shared::text::AFTER_USER;
 
 /// The text of a search, in capitals, which unlike small letters do not depend on their place in a word.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Wanted {
     /// All of them have to match.
     parts: Vec<Part>,
 }
 
 /// A name may contain spaces and commas. So a part matches either as one text, or with each of its words.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Part {
     text: String,
     /// Empty if the text is one word.

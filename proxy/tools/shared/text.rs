@@ -8,7 +8,7 @@ use unicode_width::UnicodeWidthStr;
 
 use super::draft::size_text;
 use crate::services::names::is_deceptive;
-use crate::services::traffic::{MAX_COUNTED, Outdated, ProblemReport};
+use crate::services::traffic::{MAX_COUNTED, ProblemReport};
 
 /// A table with a title.
 #[derive(Debug)]
@@ -163,9 +163,9 @@ pub(crate) fn exact_limit(limit: u64) -> String {
 }
 
 /// The text of a problem, with the bytes that wait for a rate. Scripts compare that text, so only the views add them.
-pub(crate) fn with_backlog(text: &str, waiting_bytes: Option<u64>) -> String {
-    match waiting_bytes {
-        Some(waiting) => format!("{text}; {} waiting", bytes(waiting)),
+pub(crate) fn with_backlog(text: &str, waiting: Option<String>) -> String {
+    match waiting {
+        Some(waiting) => format!("{text}; {waiting} waiting"),
         None => text.to_owned(),
     }
 }
@@ -202,19 +202,17 @@ pub(crate) fn denied_clients(denials: &[&ProblemReport]) -> Option<String> {
     })
 }
 
-/// A text about a problem or a refusal, after the mark of an outdated one. A narrow screen cuts off the end.
-pub(crate) fn with_mark(text: &str, outdated: Option<Outdated>) -> String {
-    match outdated {
-        Some(mark) => format!("{mark}; {text}"),
-        None => text.to_owned(),
-    }
+/// The hour and the minute of some seconds since 1970, in UTC as in the log.
+pub(crate) fn time_of_day(seconds: u64) -> String {
+    format!("{:02}:{:02}", seconds / 3_600 % 24, seconds / 60 % 60)
 }
 
 pub(crate) fn count(number: u64) -> String {
     scaled(number, 1000, &["", "k", "M", "G", "T", "P", "E"])
 }
 
-fn scaled(number: u64, step: u128, units: &[&str]) -> String {
+/// A number in the largest of these units that fits it, rounded up to a tenth.
+pub(crate) fn scaled(number: u64, step: u128, units: &[&str]) -> String {
     let mut tenths = u128::from(number) * 10;
     let mut units = units.iter();
     let mut unit = units.next();

@@ -1,11 +1,10 @@
 //! Compares a filter with the terms that [`search`](crate::tools::report::search) has given to each row.
-//!
-//! `page/filter.js` does that in a browser. `tests/page/filter.mjs` requires the same rows of both.
 
 use std::collections::HashMap;
 
 use policy::{Direction, SelectorKind};
 
+use super::query::Span;
 use crate::tools::report::attention::Attention;
 use crate::tools::report::search::{FoundBy, names};
 use crate::tools::report::timeline::{BusyLists, BusyReport};
@@ -13,7 +12,7 @@ use crate::tools::report::wanted::{Match, TermList, Wanted};
 use crate::tools::report::{AddressReport, GroupReport, OtherRefusal, Report};
 
 /// A filter, applied to one report. An empty one keeps all rows.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Filter<'a> {
     report: &'a Report,
     wanted: Wanted,
@@ -159,11 +158,12 @@ impl<'a> Filter<'a> {
         })
     }
 
-    /// The kept part of a sender's messages of the last day over another default. `position` is that of the default in `other_limits`.
+    /// The kept part of a sender's messages over another default. `position` is that of the default in `other_limits`.
     pub(super) fn over_other_limit(
         &self,
         sender: &OtherRefusal,
         direction: Direction,
+        span: Span,
         position: usize,
     ) -> u64 {
         if self.is_empty() {
@@ -184,11 +184,8 @@ impl<'a> Filter<'a> {
                 let parts = self.groups(&user.by_vhost).into_iter();
                 parts
                     .filter_map(|part| {
-                        part.way(direction)
-                            .over_other_limits
-                            .as_ref()?
-                            .day
-                            .get(position)
+                        let counts = part.way(direction).over_other_limits.as_ref()?;
+                        span.of(counts).get(position)
                     })
                     .sum()
             }

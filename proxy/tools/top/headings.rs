@@ -1,6 +1,6 @@
 //! The headings and marks of `sizegate top`, and what they mean. `tables` chooses the columns and fills them.
 //!
-//! The page gets those that it shares with the terminal from here, in its generated `vocabulary.js`.
+//! The page has more room, so `page/columns.rs` has longer names and meanings for some of them.
 
 use crate::services::traffic::ProblemKind;
 use crate::tools::report::marks::NO_USER;
@@ -10,6 +10,7 @@ pub(super) const LARGEST: Heading = Heading::number("Largest");
 pub(super) const SIZE: Heading = Heading::number("Size");
 pub(super) const LIMIT: Heading = Heading::number("Limit");
 pub(super) const OVER: Heading = Heading::number("Over");
+pub(super) const REFUSED: Heading = Heading::number("Refused");
 pub(super) const MESSAGES: Heading = Heading::number("Messages");
 pub(super) const SENT: Heading = Heading::number("Sent");
 pub(super) const RECEIVED: Heading = Heading::number("Received");
@@ -52,6 +53,7 @@ pub(super) const CORRELATION_ID: Heading = Heading::text("Correlation id");
 pub(super) const TIME: Heading = Heading::text("Time");
 pub(super) const RULE: Heading = Heading::text("Rule");
 pub(super) const RESULT: Heading = Heading::text("Result");
+pub(super) const WARNING: Heading = Heading::text("Warning");
 pub(super) const PROBLEM: Heading = Heading::text("Problem");
 pub(super) const DETAIL: Heading = Heading::text("Detail");
 pub(super) const DIRECTION: Heading = Heading::text("Direction");
@@ -60,9 +62,6 @@ pub(super) const DIRECTION: Heading = Heading::text("Direction");
 pub(super) const SEVERAL: &str = " (several clients)";
 /// Follows the latest client id of a problem.
 pub(super) const SEVERAL_IDS: &str = " (several ids)";
-pub(super) const REPEATED: &str = "refused; same message again?";
-pub(super) const INCOMPLETE: &str = "A table was full, so these figures may be too low.";
-pub(super) const ONLY_SIMILAR: &str = "These rows are only similar or related.";
 pub(super) const ALL_CLEAR: &str = "Nothing needs attention";
 
 /// The kinds of problems with which no client can log in. Their age is the time since they began.
@@ -143,4 +142,12 @@ pub(super) fn legend() -> impl Iterator<Item = (String, &'static str)> {
             (names.join(", "), meaning)
         });
     columns.chain(MARKS.map(|(mark, meaning)| (mark.to_owned(), meaning)))
+}
+
+/// What the legend says about a column that has a line of its own there.
+pub(super) fn meaning_of(heading: Heading) -> &'static str {
+    let of_screen = ON_SCREEN.into_iter().find(|(it, _)| *it == heading);
+    let printed = MEANINGS.into_iter().find(|(its, _)| *its == [heading]);
+    let meaning = of_screen.map(|(_, it)| it).or(printed.map(|(_, it)| it));
+    meaning.expect("a column with a line in the legend")
 }

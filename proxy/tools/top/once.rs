@@ -1,28 +1,21 @@
 //! `sizegate top --once`: the tables at their full width.
 
-use super::filter::Filter;
 use super::headings::{
     ADDRESS, AGO, ESTIMATED_BYTES, ESTIMATED_MESSAGES, MESSAGE_RATE, NODE, OVER, USERS, VHOST,
     WATCHED, legend,
 };
 use super::query::{Query, Sort};
 use super::tables::{
-    Listing, Row, TableScope, headline, limits, problems, records, timeline, traffic,
+    Listing, Notation, Row, TableScope, addresses, headline, limits, problems, records, timeline,
+    traffic,
 };
 use crate::tools::report::Report;
 use crate::tools::report::marks::WITHHELD;
-use crate::tools::shared::draft::size_text;
 use crate::tools::shared::text::{Heading, TitledTable, age, printable};
 
 pub(crate) fn everything(report: &Report, filter: &str) -> Vec<String> {
-    let scope = &TableScope {
-        report,
-        query: &Query::new(filter, Sort::Bytes),
-        filter: Filter::new(report, filter),
-        found: None,
-        limit: size_text,
-        is_printed: true,
-    };
+    let query = Query::new(filter, Sort::Bytes);
+    let scope = &TableScope::new(report, &query, Notation::Printed);
 
     let troubles = match (problems::oversized(scope), problems::problems(scope)) {
         (oversized, problems) if oversized.rows.is_empty() => vec![problems],
@@ -38,7 +31,7 @@ pub(crate) fn everything(report: &Report, filter: &str) -> Vec<String> {
 
     let others = [
         (traffic::users(scope), ALL),
-        (traffic::addresses(scope, Sort::Largest), ALL),
+        (addresses::addresses(scope, Sort::Largest), ALL),
         (traffic::clients(scope), PRINTED_CLIENTS),
         (limits::rules(scope), ALL),
         (limits::largest(scope), ALL),
@@ -86,7 +79,7 @@ pub(crate) fn everything(report: &Report, filter: &str) -> Vec<String> {
 ///
 /// None without estimates, or if the table of all addresses is just as short.
 fn busiest_addresses(scope: &TableScope<'_>, sort: Sort) -> Option<Vec<String>> {
-    let mut listing = traffic::addresses(scope, sort);
+    let mut listing = addresses::addresses(scope, sort);
     if !listing.has(ESTIMATED_MESSAGES) || listing.rows.len() <= PRINTED_BUSIEST {
         return None;
     }
@@ -98,7 +91,7 @@ fn busiest_addresses(scope: &TableScope<'_>, sort: Sort) -> Option<Vec<String>> 
 
 fn section(listing: &Listing<'_>, most: usize) -> Vec<String> {
     let mut lines = table(listing).lines(most);
-    lines.extend(listing.total.clone());
+    lines.extend(listing.total.as_ref().map(ToString::to_string));
     lines
 }
 
@@ -119,12 +112,10 @@ fn table(listing: &Listing<'_>) -> TitledTable {
 
     let rows = listing.rows.iter().map(|row| {
         let cells = headings.iter().map(|heading| match heading.is_number {
-            true => row.cell(*heading).trim_start_matches('≥'),
+            true => row.cell(*heading).trim_start_matches('≥').to_owned(),
             false => row.cell(*heading),
         });
-        cells
-            .chain(is_bound(row).then_some("at least"))
-            .map(str::to_owned)
+        cells.chain(is_bound(row).then(|| "at least".to_owned()))
     });
     TitledTable::new(&listing.title, [&headings, note.as_slice()].concat(), rows)
 }

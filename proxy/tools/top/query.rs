@@ -59,6 +59,21 @@ impl Span {
         *self.of(&SPAN_SECONDS)
     }
 
+    /// The length of a slot in its timeline.
+    pub(super) fn slot_seconds(self) -> u64 {
+        match self {
+            Self::Hour => 60,
+            Self::Day => 1_200,
+        }
+    }
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Hour => "hour",
+            Self::Day => "day",
+        }
+    }
+
     pub(super) fn of<T>(self, latest: &Latest<T>) -> &T {
         match self {
             Self::Hour => &latest.hour,

@@ -104,8 +104,8 @@ pub(crate) enum Severity {
 #[derive(Debug, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct SizeAndLimit {
-    pub(super) size: u64,
-    limit: u64,
+    pub(crate) size: u64,
+    pub(crate) limit: u64,
 }
 
 /// A row of one of the report's tables.
@@ -411,7 +411,7 @@ fn compared(size: u64, limit: u64) -> String {
 }
 
 /// The flag of a size rule for senders goes without saying.
-fn without_flag(rule: &RuleLabel) -> &str {
+pub(crate) fn without_flag(rule: &RuleLabel) -> &str {
     let argument = rule.argument().filter(|_| rule.flag() == "--limit");
     argument.unwrap_or(rule)
 }

@@ -41,23 +41,16 @@ const MARKUP: &str = include_str!("index.html");
 const STYLE: &str = include_str!("style.css");
 /// Each follows those that it imports.
 const SCRIPTS: &[&str] = &[
-    include_str!("vocabulary.js"),
-    include_str!("words.js"),
+    include_str!("times.js"),
     include_str!("dom.js"),
     include_str!("view.js"),
     include_str!("feed.js"),
-    include_str!("terms.js"),
-    include_str!("search.js"),
-    include_str!("filter.js"),
+    include_str!("words.js"),
     include_str!("table.js"),
-    include_str!("columns.js"),
-    include_str!("records.js"),
+    include_str!("blocks.js"),
     include_str!("timeline.js"),
-    include_str!("traffic.js"),
     include_str!("overview.js"),
-    include_str!("refusals.js"),
     include_str!("histogram.js"),
-    include_str!("limits.js"),
-    include_str!("details.js"),
+    include_str!("suggestion.js"),
     include_str!("main.js"),
 ];

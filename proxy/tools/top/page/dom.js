@@ -23,17 +23,8 @@ export const tag = (name, attributes = {}, ...children) => ({ name, attributes, 
 /** @param {Content[]} content */
 export const quiet = (...content) => tag("span", { class: "quiet" }, content);
 
-/** @param {Content[]} content */
-export const note = (...content) => tag("p", { class: "quiet" }, content);
-
-/** @param {Content[]} content */
-export const card = (...content) => tag("section", { class: "card" }, content);
-
-/** @type {(heading: string, ...more: Content[]) => Tag} */
-export const titled = (heading, ...more) => tag("div", { class: "title" }, tag("h2", {}, heading), more);
-
-/** @type {(items: Content[], separator?: Content) => Content} */
-export const joined = (items, separator = ", ") => items.map((item, at) => [at > 0 && separator, item]);
+/** @type {(items: Content[], separator: Content) => Content} */
+export const joined = (items, separator) => items.map((item, at) => [at > 0 && separator, item]);
 
 /** @param {string} id */
 export const byId = id => /** @type {HTMLElement} */ (document.getElementById(id));

@@ -1,20 +1,26 @@
-// Asks sizegate for its report again and again, and knows how old the latest one is.
+// Asks sizegate the page's question again and again, and knows how old the latest answer is.
 
-/** @import { Report } from "./report.js" */
+/** @import { Answer } from "./answer.js" */
+import { currentTime } from "./times.js";
+import { question, tabQuestion, view } from "./view.js";
+
+/** @typedef {{answer: Answer, question: string, at: number}} Answered `at` is in seconds since 1970. */
 
 const POLL_SECONDS = 2;
-const STALE_SECONDS = 10;
+export const STALE_SECONDS = 10;
 /** A stalled request is given up after this time, so that the next one can get through. */
 const REQUEST_SECONDS = 15;
 const NO_ANSWER = "sizegate does not answer.";
 
-export const currentTime = () => Date.now() / 1000;
-
 export class Feed {
-  /** @type {Report | undefined} */
-  report;
-  answeredAt = 0;
+  /** @type {Answered | undefined} The answer for the tabs. A paused page keeps it while details are opened. */
+  tabs;
   isPaused = false;
+  /** @type {Answered | undefined} */
+  #latest;
+  /** @type {string | undefined} The question of the latest request. */
+  #asked;
+  #isWaiting = false;
   #failure = "";
   #waitingSince = 0;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
@@ -27,17 +33,23 @@ export class Feed {
     this.#onAnswer = onAnswer;
   }
 
-  get age() {
-    return Math.max(0, currentTime() - this.answeredAt);
+  /** The answer with the details that are open. */
+  get details() {
+    return view.details && this.#latest?.question === question() ? this.#latest : undefined;
   }
 
-  get isStale() {
-    return this.age >= STALE_SECONDS;
+  /** Whether the reader's latest choice has no answer yet. */
+  get isBehind() {
+    return this.tabs?.question !== tabQuestion() || (view.details !== "" && !this.details);
   }
 
-  /** Why no new report arrives; empty if all is well. */
+  get isBusy() {
+    return this.#isWaiting && this.isBehind;
+  }
+
+  /** Why no new answer arrives; empty if all is well. */
   get failure() {
-    if (this.isPaused || document.hidden) return "";
+    if (document.hidden || (this.isPaused && !this.isBehind)) return "";
     return this.#failure || (currentTime() - this.#waitingSince >= STALE_SECONDS ? NO_ANSWER : "");
   }
 
@@ -51,30 +63,42 @@ export class Feed {
     clearTimeout(this.#timer);
     this.#request.abort();
     this.#request = new AbortController();
+    this.#isWaiting = false;
     this.#waitingSince = currentTime();
-    if (!this.isPaused && !document.hidden) void this.#poll();
+    this.#askIfDue();
+  }
+
+  /** Asks at once after another choice. One request at a time is enough for a reader who is still typing. */
+  follow() {
+    if (this.#isWaiting || !this.isBehind || this.#asked === question()) return;
+    if (this.isPaused) this.#waitingSince = currentTime();
+    this.#askIfDue();
+  }
+
+  #askIfDue() {
+    clearTimeout(this.#timer);
+    if (!document.hidden && (!this.isPaused || this.isBehind)) void this.#poll();
   }
 
   async #poll() {
     const request = new AbortController();
+    const [asked, forTabs] = [question(), tabQuestion()];
     this.#request = request;
-    const { report, failure } = await fetchReport("live.json?suggestion=no", request);
+    this.#asked = asked;
+    this.#isWaiting = true;
+    const { json, failure } = await fetchJson(`page.json${asked}`, "overview", request);
     if (request !== this.#request) return;
+
+    this.#isWaiting = false;
     this.#failure = failure ?? "";
-    if (report) {
-      this.report = report;
-      this.answeredAt = currentTime();
-      this.#waitingSince = this.answeredAt;
+    if (json) {
+      this.#waitingSince = currentTime();
+      this.#latest = { answer: /** @type {Answer} */ (json), question: asked, at: currentTime() };
+      if (!this.isPaused || this.tabs?.question !== forTabs) this.tabs = { ...this.#latest, question: forTabs };
     }
-    this.#timer = setTimeout(() => this.#poll(), POLL_SECONDS * 1000);
+    this.#timer = setTimeout(() => this.#askIfDue(), POLL_SECONDS * 1000);
     this.#onAnswer();
   }
-}
-
-/** @type {(path: string, request?: AbortController) => Promise<{report?: Report, failure?: string}>} */
-export async function fetchReport(path, request) {
-  const { json, failure } = await fetchJson(path, "timeline", request);
-  return { report: /** @type {Report | undefined} */ (json), failure };
 }
 
 /**

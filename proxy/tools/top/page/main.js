@@ -1,117 +1,125 @@
-// Starts the page: connects the controls, and draws the chosen tab after each choice and each report.
+// Starts the page: connects the controls, and draws the chosen tab after each choice and each answer.
 
-/** @import { Matches } from "./filter.js" */
-/** @import { Report } from "./report.js" */
-import { isRefusal } from "./columns.js";
-import { drawDetails } from "./details.js";
-import { byId, control, keepingSelection, render, selectedRange, tag } from "./dom.js";
-import { Feed } from "./feed.js";
-import { findMatches } from "./filter.js";
-import { slide } from "./histogram.js";
-import { copySuggestion, drawLimits, updateSuggestion } from "./limits.js";
+/** @import { Answer, Tab } from "./answer.js" */
+/** @import { Answered } from "./feed.js" */
+import { drawBlocks, drawCard, drawCardContent } from "./blocks.js";
+import { byId, control, keepingSelection, quiet, render, selectedRange, tag } from "./dom.js";
+import { Feed, STALE_SECONDS } from "./feed.js";
+import { drawHistogram, slide } from "./histogram.js";
 import { drawOverview } from "./overview.js";
-import { drawProblems, drawRefusals } from "./refusals.js";
-import { drawTraffic } from "./traffic.js";
+import { copySuggestion, followLimits, updateSuggestion } from "./suggestion.js";
+import { currentTime, duration, timeOfDay } from "./times.js";
 import { NO_DETAILS, TABS, choose, closeDetails, followFragment, link, view } from "./view.js";
-import { OUTAGES } from "./vocabulary.js";
-import { capitalized, duration, shortCount, tabName, timeOfDay } from "./words.js";
+import { drawWords } from "./words.js";
 
 /** The controls whose id is a field of the view. */
 const CONTROLS = /** @type {const} */ (["filter", "way", "span", "measure"]);
-const DRAW_TAB = { overview: drawOverview, traffic: drawTraffic, refusals: drawRefusals, limits: drawLimits, problems: drawProblems };
+/** @type {Record<Tab, (answer: Answer) => void>} */
+const DRAW_TAB = {
+  overview: answer => drawOverview(answer.overview),
+  traffic: drawTraffic,
+  refusals: answer => render("refusals-tab", answer.refusals.map(drawCard)),
+  limits: answer => {
+    render("rules", drawCardContent(answer.rules));
+    drawHistogram(answer.histogram);
+    followLimits(answer);
+  },
+  problems: answer => render("problems-tab", drawCard(answer.problems)),
+};
 
-const feed = new Feed(() => {
-  keepingSelection(draw);
-  drawFreshness();
-});
+const feed = new Feed(() => keepingSelection(draw));
 
 function draw() {
-  const { report } = feed;
-  const matches = report && findMatches(report);
+  feed.follow();
+  const answer = feed.tabs?.answer;
   // A narrow tab of the browser shows only the start of the title.
-  document.title = [report?.listen[0], tabName(report, view.tab), "sizegate"].filter(Boolean).join(" – ");
-  render("listener", report?.listen[0]);
+  document.title = [answer?.listener, answer?.tabs[view.tab]?.name, "sizegate"].filter(Boolean).join(" – ");
+  render("listener", answer?.listener);
   for (const id of CONTROLS) {
     if (control(id).value !== view[id]) control(id).value = view[id];
   }
   // These two tabs always cover both directions and the last hour.
   for (const id of ["way", "span"]) control(id).disabled = view.tab === "refusals" || view.tab === "problems";
-  drawTabs(matches);
-  if (!report || !matches) return;
+  document.body.ariaBusy = String(feed.isBusy);
+  drawFreshness();
+  if (!answer) return;
+
+  drawTabs(answer);
   for (const tab of TABS) byId(`${tab}-tab`).hidden = tab !== view.tab;
-  DRAW_TAB[view.tab](report, matches);
-  drawAbout(report);
-  drawDetails(report);
+  DRAW_TAB[view.tab](answer);
+  render("about", drawBlocks(answer.about));
+  drawDetails();
 }
 
-/** @param {Matches} [matches] */
-function drawTabs(matches) {
-  const refusals = matches?.attention.filter(item => feed.report?.dry_run ? isRefusal(item) : item.kind === "refused") ?? [];
-  const problems = matches?.problems ?? [];
-  /** @type {Record<string, {number: number, entries: {recency: string}[], tone: string} | undefined>} */
-  const badges = {
-    refusals: { number: refusals.reduce((sum, item) => sum + item.count, 0), entries: refusals, tone: feed.report?.dry_run ? "warning" : "alarm" },
-    problems: { number: problems.length, entries: problems, tone: "alarm" },
-  };
+/** @param {Answer} answer */
+function drawTabs(answer) {
   render("tabs", TABS.map(tab => {
-    const { number = 0, entries = [], tone } = badges[tab] ?? {};
-    const isOver = entries.every(entry => entry.recency === "ended");
-    const badge = number > 0 && [" ", tag("span", { class: `badge ${isOver ? "quiet" : tone}` }, shortCount(number))];
-    return link({ tab, ...NO_DETAILS }, [tabName(feed.report, tab), badge], { "aria-current": tab === view.tab && "page" });
+    const { name, badge } = answer.tabs[tab] ?? {};
+    const label = [name, badge && [" ", tag("span", { class: `badge ${badge[1]}` }, badge[0])]];
+    return link({ tab, ...NO_DETAILS }, label, { "aria-current": tab === view.tab && "page" });
   }));
 }
 
-/** @param {Report} report */
-function drawAbout(report) {
-  render("about",
-    report.advertises_limits && tag("p", {},
-      "Limits are advertised, so a client may hold back a larger message itself, which sizegate cannot see. ",
-      tag("code", {}, "--no-advertise"), " turns that off."),
-    tag("p", {}, `Version ${report.version} on ${report.listen.join(", ")}, up ${duration(report.uptime_seconds)}`,
-      report.dry_run && ", in a dry run", "."));
+/** @param {Answer} answer */
+function drawTraffic({ traffic, best_traffic: best }) {
+  const { card: chosen } = traffic.find(({ card }) => card.key === (view.by || best)) ?? traffic[0];
+  const choices = traffic.map(({ card, count }) =>
+    link({ by: /** @type {typeof view.by} */ (card.key) }, [drawWords(card.title), " ", quiet(count)], { "aria-current": card === chosen && "true" }));
+  const title = [tag("h2", {}, "Traffic"), tag("nav", { class: "choices", "aria-label": "Tables" }, choices)];
+  render("traffic-tab", tag("section", { class: "card" }, drawCardContent(chosen, title)));
+}
+
+function drawDetails() {
+  const dialog = /** @type {HTMLDialogElement} */ (byId("details"));
+  const details = feed.details?.answer.details;
+  render("subject", details ? drawWords(details.title) : view.name);
+  render("facts", details && drawBlocks(details.blocks));
+  if (!view.details) dialog.close();
+  else if (!dialog.open) dialog.showModal();
 }
 
 function drawFreshness() {
-  const { report, failure } = feed;
-  const { text, tone } = freshness();
+  const { failure } = feed;
   // Open details cover the page, so they repeat its state.
-  for (const place of ["", "details-"]) {
+  for (const [place, shown] of /** @type {const} */ ([["", feed.tabs], ["details-", feed.details]])) {
+    const { text, tone } = freshness(shown);
     render(`${place}freshness`, tag("span", { class: `freshness ${tone}` }, text));
     byId(`${place}outage`).hidden = !failure;
     render(`${place}failure`, failure);
     render(`${place}staleness`, failure && [
-      report && `These figures are ${duration(feed.age)} old, from ${timeOfDay(feed.answeredAt)}. `,
-      report?.shutting_down && "sizegate was shutting down then. ",
+      shown && `These figures are ${duration(ageOf(shown))} old, from ${timeOfDay(shown.at)}. `,
+      shown?.answer.shutting_down && "sizegate was shutting down then. ",
+      shown && feed.isBehind && "They are not yet those for your latest choice. ",
       "The page keeps trying. Check that sizegate runs, and that any forwarded port is still open.",
     ]);
 
     // Without an answer of sizegate, nothing is known about the broker.
-    const outage = failure ? undefined : brokerOutage();
+    const outage = failure ? undefined : shown?.answer.outage;
     byId(`${place}broker`).hidden = !outage;
-    render(`${place}broker`, outage && [
-      tag("strong", { role: "alert" }, capitalized(outage.kind)), ` for ${duration(outage.age_seconds)}: ${outage.text}`,
-    ]);
+    render(`${place}broker`, outage && [tag("strong", { role: "alert" }, outage.kind), outage.text]);
   }
 }
 
-const brokerOutage = () => feed.report?.problems.find(problem => OUTAGES.includes(problem.kind));
+/** @param {Answered} shown */
+const ageOf = shown => Math.max(0, currentTime() - shown.at);
 
-function freshness() {
-  const old = feed.report ? `${duration(feed.age)} old` : "no figures";
-  if (feed.isPaused) return { text: `paused, ${old}`, tone: "warning" };
+/** @param {Answered} [shown] */
+function freshness(shown) {
+  const old = shown ? `${duration(ageOf(shown))} old` : "no figures";
   if (feed.failure) return { text: old, tone: "alarm" };
-  if (!feed.report) return { text: "loading", tone: "quiet" };
-  if (feed.isStale) return { text: old, tone: "warning" };
-  if (feed.report.shutting_down) return { text: "shutting down", tone: "alarm" };
-  if (brokerOutage()) return { text: `outage, ${timeOfDay(feed.answeredAt)}`, tone: "alarm" };
+  if (!shown || feed.isBusy) return { text: "loading", tone: "quiet" };
+  if (feed.isPaused) return { text: `paused, ${old}`, tone: "warning" };
+  if (ageOf(shown) >= STALE_SECONDS) return { text: old, tone: "warning" };
+  if (shown.answer.shutting_down) return { text: "shutting down", tone: "alarm" };
+  if (shown.answer.outage) return { text: `outage, ${timeOfDay(shown.at)}`, tone: "alarm" };
   if (selectedRange()) return { text: "selection paused", tone: "warning" };
-  return { text: `live, ${timeOfDay(feed.answeredAt)}`, tone: "good" };
+  return { text: `live, ${timeOfDay(shown.at)}`, tone: "good" };
 }
 
 function togglePause() {
   feed.togglePause();
   byId("pause").textContent = feed.isPaused ? "Resume" : "Pause";
-  drawFreshness();
+  keepingSelection(draw);
 }
 
 /** @param {KeyboardEvent} event */
@@ -129,8 +137,8 @@ function pressKey(event) {
 for (const id of CONTROLS) control(id).oninput = () => choose({ [id]: control(id).value });
 byId("pause").onclick = togglePause;
 byId("limit").oninput = slide;
-byId("update").onclick = () => feed.report && updateSuggestion(feed.report);
-byId("copy").onclick = () => feed.report && copySuggestion(feed.report);
+byId("update").onclick = () => feed.tabs && updateSuggestion(feed.tabs.answer);
+byId("copy").onclick = () => feed.tabs && copySuggestion(feed.tabs.answer);
 byId("close").onclick = closeDetails;
 byId("details").oncancel = event => {
   event.preventDefault();
@@ -150,4 +158,3 @@ document.addEventListener("visibilitychange", () => {
 setInterval(drawFreshness, 1000);
 feed.restart();
 draw();
-drawFreshness();

@@ -1,12 +1,24 @@
 //! The live page: one HTML document, and the facts as JSON.
 //!
+//! The page sends its `question`, and gets an `answer` with all words and figures, from the terminal's `tables`. Its scripts
+//! only draw that, and sort a table when the reader asks. `/live.json` has the report for other scripts.
+//!
 //! The page has no login, so it is off by default. Pages of other sites cannot read it through the operator's
 //! browser: the Host header must contain an IP address or `localhost`, which prevents DNS rebinding, and no
 //! other origin is allowed.
 
+mod answer;
+mod blocks;
+mod columns;
+mod details;
 mod document;
+mod histogram;
 #[cfg(test)]
-mod filter_cases;
+mod made_up;
+mod overview;
+mod question;
+mod tabs;
+mod timeline;
 #[cfg(test)]
 mod types;
 
@@ -19,9 +31,13 @@ use hyper::header::{
 use hyper::{Method, Request, Response, StatusCode};
 use tokio::net::TcpListener;
 
+use self::answer::Answer;
+use self::question::PageQuestion;
+use crate::services::blocking::{BlockingError, run_blocking};
 use crate::sockets::admin::http::{self, found, method_not_allowed, text};
-use crate::tools::live::facts::{Facts, LiveQuestion, filter_in};
+use crate::tools::live::facts::{Facts, LiveQuestion, search_in_turn};
 use crate::tools::report::collect::Suggestion;
+use crate::tools::shared::text::json_text;
 use crate::tools::team;
 
 /// Serves the page until the task ends.
@@ -65,12 +81,28 @@ async fn respond<B>(request: &Request<B>, facts: Facts) -> Response<Full<Bytes>>
                 Err(_) => text(StatusCode::SERVICE_UNAVAILABLE, "cannot make the report"),
             }
         }
-        "/records.json" => match facts.answer_search(filter_in(request.uri())).await {
+        "/page.json" => match answer(facts, PageQuestion::of(request.uri())).await {
             Ok(json) => found("application/json", json),
-            Err(_) => text(StatusCode::SERVICE_UNAVAILABLE, "cannot search the records"),
+            Err(_) => text(StatusCode::SERVICE_UNAVAILABLE, "cannot make the report"),
         },
         path if path.starts_with(team::PREFIX) => team::respond(request.uri().clone(), facts).await,
         _ => text(StatusCode::NOT_FOUND, "not found"),
+    }
+}
+
+async fn answer(facts: Facts, question: PageQuestion) -> Result<String, BlockingError> {
+    facts.check_brokers().await;
+
+    let searches = question.searches();
+    let is_search = searches.iter().any(Option::is_some);
+    let make = move || {
+        let found = searches.map(|filter| filter.map(|filter| facts.search(&filter)));
+        let report = facts.report(Suggestion::Omitted);
+        json_text(&Answer::new(&report, &question, &found))
+    };
+    match is_search {
+        true => search_in_turn(make).await,
+        false => run_blocking(make).await,
     }
 }
 

@@ -2,10 +2,7 @@
 // #/traffic?filter=shop&span=day
 
 /** @import { Attributes, Content, Tag } from "./dom.js" */
-/** @import { ClientNames } from "./words.js" */
-import { joined, quiet, selectedRange, tag } from "./dom.js";
-import { WORDS } from "./vocabulary.js";
-import { nameParts } from "./words.js";
+import { selectedRange, tag } from "./dom.js";
 
 /** @typedef {ReturnType<typeof parseView>} View */
 
@@ -41,12 +38,26 @@ function parseView(fragment) {
   };
 }
 
+/**
+ * The fields that differ from their defaults, as the query of a URL.
+ * @param {Partial<View>} chosen
+ */
+function queryOf(chosen) {
+  const fields = Object.entries(chosen).filter(([field, value]) => value !== Reflect.get(DEFAULT_VIEW, field));
+  return fields.length ? `?${new URLSearchParams(fields)}` : "";
+}
+
 /** @param {Partial<View>} changes */
 function fragmentWith(changes) {
   const { tab, ...others } = { ...view, ...changes };
-  const fields = Object.entries(others).filter(([field, value]) => value !== Reflect.get(DEFAULT_VIEW, field));
-  return fields.length ? `#/${tab}?${new URLSearchParams(fields)}` : `#/${tab}`;
+  return `#/${tab}${queryOf(others)}`;
 }
+
+/** What the tabs need from sizegate. An answer has all of them, with all tables and slots. */
+export const tabQuestion = () => queryOf({ filter: view.filter, way: view.way, span: view.span, measure: view.measure });
+
+/** That question, with the row whose details are open. */
+export const question = () => queryOf({ ...view, tab: DEFAULT_VIEW.tab, by: "", at: "" });
 
 export const redraw = () => dispatchEvent(new Event("redraw"));
 
@@ -88,27 +99,6 @@ export function followFragment() {
 /** @type {(changes: Partial<View>, content: Content, attributes?: Attributes) => Tag} */
 export const link = (changes, content, attributes) =>
   tag("a", { href: fragmentWith(changes), draggable: "false", onclick: followLink, ...attributes }, content);
-
-/**
- * A name that opens its details.
- * @type {(details: "user" | "address" | "rule", name: string) => Tag}
- */
-export const nameLink = (details, name) =>
-  link({ ...NO_DETAILS, details, name }, name.trim() ? name : "(empty)", { class: "name", "data-key": name });
-
-/** @param {ClientNames} row */
-export const clientLink = row => link(
-  { details: "client", name: row.name, vhost: row.vhost ?? row.vhosts?.[0] ?? "", user: row.user ?? "", id: row.client ?? "" },
-  row.name.trim() ? clientName(row) : "(empty)", { class: "name", "data-key": row.name });
-
-/** @type {(kind: "user" | "client", row: ClientNames) => Tag} */
-export const partyLink = (kind, row) => kind === "user" ? nameLink("user", row.name) : clientLink(row);
-
-/**
- * The name of a client, in which one can see where its user ends.
- * @type {(row: ClientNames) => Content}
- */
-export const clientName = row => joined(nameParts(row).map(part => tag("bdi", {}, part)), quiet(WORDS.AFTER_USER));
 
 /**
  * A browser that follows the link by itself may drop the focus.

@@ -9,12 +9,10 @@ use ratatui::widgets::{RenderDirection, Sparkline, Widget};
 use unicode_width::UnicodeWidthStr;
 
 use super::grid::shortened;
-use crate::tools::report::busiest::ClientShare;
 use crate::tools::report::timeline::SlotReport;
 use crate::tools::shared::text::printable;
-use crate::tools::top::query::Span;
 use crate::tools::top::tables::timeline::{ago, leader};
-use crate::tools::top::tables::{TableScope, UNAVAILABLE, byte_rate, message_rate};
+use crate::tools::top::tables::{TableScope, UNAVAILABLE, traffic};
 
 /// The lines that the chart takes of those of a view.
 pub(super) fn height(scope: &TableScope<'_>, room: u16) -> u16 {
@@ -130,23 +128,14 @@ fn busiest_now(scope: &TableScope<'_>, width: u16) -> Line<'static> {
     let busiest = scope.report.busiest_now.of(scope.query.direction);
     let shares = [(busiest.messages, "messages"), (busiest.bytes, "bytes")];
     let mut parts = Vec::from_iter(shares.into_iter().filter_map(|(share, noun)| {
-        let ClientShare { index, percent } = share?;
-        let row = scope.report.by_client.get(index)?;
+        let (percent, name, several) = traffic::busiest_now(scope, share?)?;
         let percent = if percent == 0 {
             "<1".to_owned()
         } else {
             percent.to_string()
         };
-        // The connections of a user that have no client id share one row.
-        let several = row
-            .connections
-            .filter(|count| *count > 1 && row.client.is_none());
-        let several = several.map_or_else(String::new, |count| format!(" ({count} connections)"));
-        let part = (
-            printable(&scope.row_name(row)),
-            format!("{several} {percent}% of {noun}"),
-        );
-        scope.filter.keeps(&row.found_by).then_some(part)
+        let name = printable(&name.to_string());
+        Some((name, format!("{several} {percent}% of {noun}")))
     }));
 
     // Long names share the room, and a narrow screen has only the first.
@@ -179,8 +168,8 @@ fn caption(scope: &TableScope<'_>, slots: &[SlotReport], width: u16) -> Line<'st
     let measure = scope.query.measure();
     let mut line = Line::default();
     if let Some(now) = scope.report.now.as_ref().map(|it| it.of(query.direction)) {
-        let bytes = byte_rate(now.bytes_per_second);
-        let messages = message_rate(now.messages_per_second);
+        let bytes = scope.notation.byte_rate(now.bytes_per_second);
+        let messages = scope.notation.message_rate(now.messages_per_second);
         line += format!("All {} {bytes}, {messages} msg/s", query.verb()).bold();
     }
 
@@ -213,15 +202,15 @@ fn caption(scope: &TableScope<'_>, slots: &[SlotReport], width: u16) -> Line<'st
 }
 
 fn rate_text(scope: &TableScope<'_>, rate: f64) -> String {
-    let messages = format!("{} msg/s", message_rate(rate));
-    scope.query.measure().pick(byte_rate(rate), messages)
+    let messages = format!("{} msg/s", scope.notation.message_rate(rate));
+    scope
+        .query
+        .measure()
+        .pick(scope.notation.byte_rate(rate), messages)
 }
 
 fn slot_minutes(scope: &TableScope<'_>) -> usize {
-    match scope.query.span {
-        Span::Hour => 1,
-        Span::Day => 20,
-    }
+    scope.query.span.slot_seconds() as usize / 60
 }
 
 fn load(scope: &TableScope<'_>, slot: &SlotReport) -> u64 {

@@ -3,28 +3,23 @@
 use std::cmp::Reverse;
 
 use policy::Direction;
-use serde_json::Value;
 
 use super::sheet::Sheet;
 use crate::services::names::without_signatures;
-use crate::services::telemetry::Record;
-use crate::services::traffic::Count;
 use crate::settings::cli::counted;
 use crate::tools::report::attention::{Attention, RowIndex};
 use crate::tools::report::links::{indexes, is_row_of, linked};
-use crate::tools::report::records::to_the_second;
-use crate::tools::report::selector::{INSTEAD, RowSelector};
+use crate::tools::report::records::moment;
 use crate::tools::report::timeline::SlotReport;
-use crate::tools::report::{GroupDirection, GroupReport, RuleReport};
-use crate::tools::shared::text::{Heading, age, bytes, count, exact_limit};
-use crate::tools::top::headings::{FROM, INCOMPLETE, SEVERAL, USERS, VHOST, WHO};
+use crate::tools::report::{GroupReport, RuleReport};
+use crate::tools::shared::rich::Named;
+use crate::tools::shared::text::{Heading, age, bytes, count, exact_limit, time_of_day};
+use crate::tools::top::headings::{SEVERAL, USERS, VHOST, WHO};
 use crate::tools::top::query::{Measure, Span};
 use crate::tools::top::tables::problems::{client_names, problem_detail, result};
+use crate::tools::top::tables::profile::{Line, SELECTOR, profile, rates, sums};
 use crate::tools::top::tables::timeline::{ago, unattributed};
-use crate::tools::top::tables::{
-    Row, Subject, TableScope, UNAVAILABLE, bound, byte_rate, message_rate, records, share,
-    time_of_day,
-};
+use crate::tools::top::tables::{Row, Subject, TableScope, records};
 
 /// Returns the filter for the records that it shows, if any.
 pub(super) fn details(sheet: &mut Sheet, scope: &TableScope<'_>, row: &Row<'_>) -> Option<String> {
@@ -37,7 +32,9 @@ pub(super) fn details(sheet: &mut Sheet, scope: &TableScope<'_>, row: &Row<'_>) 
     match row.subject {
         Subject::User(user) => details.user(user),
         Subject::Client(client) => details.client(client),
-        Subject::Record(record) => details.record(record),
+        Subject::Record(record) => {
+            records::fields(record).for_each(|(name, value)| details.sheet.field(&name, &value));
+        }
         Subject::Slot(slot) => details.slot(slot),
         Subject::Attention(attention) => details.attention(attention, row),
         Subject::Cells => details.cells(row, &[]),
@@ -71,8 +68,8 @@ struct Details<'a> {
 
 impl Details<'_> {
     fn cells(&mut self, row: &Row<'_>, except: &[Heading]) {
-        for (heading, text) in row.cells().iter().filter(|(it, _)| !except.contains(it)) {
-            self.sheet.field(heading.name, text);
+        for cell in row.cells.iter().filter(|it| !except.contains(&it.heading)) {
+            self.sheet.field(cell.heading.name, &cell.text.to_string());
         }
     }
 
@@ -123,62 +120,37 @@ impl Details<'_> {
         }
     }
 
-    /// The names, the selector and the traffic of a user or a client.
     fn figures(&mut self, group: &GroupReport) {
-        self.sheet
-            .field("User", group.user.as_deref().unwrap_or("none"));
-        self.sheet
-            .field("Client id", group.client.as_deref().unwrap_or_default());
-        self.sheet.field("Vhost", &joined(&group.vhosts));
-
-        let connections = group
-            .connections
-            .map(|open| counted(open as usize, "connection"));
-        let logins = group.logins.map(|logins| {
-            format!(
-                "{}{} {}",
-                bound(group.logins_is_lower_bound),
-                counted(logins as usize, "login"),
-                self.scope.within_hour()
-            )
-        });
-        let origin = [&group.from, &group.protocol]
-            .into_iter()
-            .chain(&connections)
-            .chain(&logins);
-        self.sheet
-            .field(FROM.name, &joined(origin.filter(|text| !text.is_empty())));
-
-        if let Some(rule) = &group.denied_by {
-            self.sheet.field("Denied by", rule);
+        for line in profile(self.scope, group) {
+            match line {
+                Line::Title(title) => self.sheet.title(&title.to_string()),
+                Line::Fact(label, text) => self.sheet.field(label, &text.to_string()),
+                Line::Selector(text, uses) if self.sheet.whole_field(SELECTOR, &text) => {
+                    uses.into_iter().for_each(|it| self.sheet.field("", it));
+                }
+                // A copy of several lines would be another rule.
+                Line::Selector(..) => self.sheet.field(
+                    SELECTOR,
+                    "It is too long for this terminal. Widen it, or use top --json.",
+                ),
+            }
         }
-        self.selector(group);
-        if group.is_lower_bound.day {
-            self.sheet.field("Incomplete", INCOMPLETE);
-        }
-
-        self.way("SENT", &group.sent);
-        if group.may_withhold {
-            self.sheet.field("Unseen", "With MQTT 5.0 or AMQP 1.0, it is told its limit, so its library may hold back a larger message; see --no-advertise.");
-        }
-        self.way("RECEIVED", &group.received);
     }
 
     fn client(&mut self, client: &GroupReport) {
         self.figures(client);
         self.problems(&client.problems);
 
-        let filter = records::filter_for(client);
-        let Some(mut known) = records::known(self.scope, &filter) else {
+        let named = Named::from(client);
+        let Some(known) = records::known_of(self.scope, &named) else {
             // A sum of several clients may have the size of another client.
             let mut own = client.refusals.clone();
             let sums = &self.scope.report.oversized;
             own.retain(|&at| sums.get(at).is_some_and(|sum| !sum.several_clients));
             return self.refusals(&own, over_limit(client));
         };
-        self.wanted = Some(filter);
+        self.wanted = Some(records::filter_for(&named));
 
-        known.records.retain(|it| records::is_from(it, client));
         self.sheet.title(match known.records[..] {
             [] => "RECORDS of its messages over their limit: none",
             _ => "RECORDS of its messages over their limit",
@@ -204,89 +176,11 @@ impl Details<'_> {
                 context.limit.map(|it| format!("limit {}", exact_limit(it))),
                 Some(format!("by {}", context.rule)),
             ];
-            let time = to_the_second(record.timestamp);
+            let time = moment(record.timestamp);
             self.sheet
                 .text(&format!("{time} {}", joined(facts.iter().flatten())));
         }
-        self.sheet.text(&known.coverage);
-    }
-
-    /// All fields of a record, with their names in the log.
-    fn record(&mut self, record: &Record) {
-        let Ok(Value::Object(fields)) = serde_json::to_value(record) else {
-            unreachable!("a record is an object");
-        };
-        for (name, value) in fields {
-            match value {
-                Value::String(text) => self.sheet.field(&name, &text),
-                other => self.sheet.field(&name, &other.to_string()),
-            }
-        }
-    }
-
-    fn selector(&mut self, group: &GroupReport) {
-        const LABEL: &str = "Selector";
-        match &group.selector {
-            Some(RowSelector::Selector(text)) if self.sheet.whole_field(LABEL, text) => {
-                let flags = "for --limit SELECTOR=SIZE, --rate SELECTOR=RATE or --deny SELECTOR";
-                self.sheet.field("", flags);
-                if group.client.is_none() {
-                    self.sheet.field("", "It matches all clients of this user.");
-                }
-            }
-            // A copy of several lines would be another rule.
-            Some(RowSelector::Selector(_)) => self.sheet.field(
-                LABEL,
-                "It is too long for this terminal. Widen it, or use top --json.",
-            ),
-            Some(RowSelector::NoSelector(why)) => {
-                self.sheet.field(LABEL, &format!("None. {why} {INSTEAD}"))
-            }
-            None => {}
-        }
-    }
-
-    fn way(&mut self, title: &str, way: &GroupDirection) {
-        let limit = match way.traffic.limit {
-            0 => "no limit".to_owned(),
-            limit => format!("limit {}, set by {}", exact_limit(limit), way.traffic.rule),
-        };
-        if way.largest == 0 && way.traffic.latest.day.messages == 0 {
-            return self.sheet.title(&format!("{title}: nothing; {limit}"));
-        }
-        self.sheet.title(&format!("{title}: {limit}"));
-
-        let largest = [
-            Some(bytes(way.largest)),
-            way.limit_percent
-                .map(|percent| format!("{percent}% of the limit")),
-            way.largest_age_seconds
-                .map(|seconds| format!("{} ago", age(seconds))),
-            way.largest_address
-                .as_ref()
-                .map(|address| format!("to {address}")),
-        ];
-        self.sheet
-            .field("Largest", &joined(largest.iter().flatten()));
-        let now = way
-            .now
-            .map(|it| rates(it.bytes_per_second, it.messages_per_second));
-        self.sheet
-            .field("Now", now.as_deref().unwrap_or(UNAVAILABLE));
-
-        for (label, span) in [("Last hour", Span::Hour), ("Last day", Span::Day)] {
-            let peak = way
-                .peak_messages_per_second
-                .map(|peaks| format!(", peak {} msg/s", count(*span.of(&peaks))));
-            let text = sums(span.of(&way.traffic.latest)) + &peak.unwrap_or_default();
-            if self.scope.is_cut(span) {
-                // A longer span would repeat these figures.
-                return self
-                    .sheet
-                    .field("In all", &format!("{text}; {}", self.scope.covered(span)));
-            }
-            self.sheet.field(label, &text);
-        }
+        self.sheet.text(&known.coverage.to_string());
     }
 
     fn rule(&mut self, rule: &RuleReport) {
@@ -307,7 +201,10 @@ impl Details<'_> {
             for way in [&group.sent, &group.received] {
                 if way.traffic.rule == rule.rule && way.largest > 0 {
                     let text = format!("{}, {}", group.name, bytes(way.largest));
-                    self.sheet.field(&share(way.limit_percent), &text);
+                    let share = way
+                        .limit_percent
+                        .map_or("-".to_owned(), |it| format!("{it}%"));
+                    self.sheet.field(&share, &text);
                 }
             }
         }
@@ -362,7 +259,7 @@ impl Details<'_> {
             let text = format!(
                 "{} {}: {} to {}",
                 count(it.messages),
-                result(entry),
+                result(self.scope.notation, entry),
                 bytes(it.size),
                 it.address
             );
@@ -379,7 +276,7 @@ impl Details<'_> {
         });
         for it in linked(&self.scope.report.problems, indexes) {
             let circumstances = [
-                Some(client_names(self.scope, it)).filter(|names| !names.is_empty()),
+                Some(client_names(self.scope, it).to_string()).filter(|names| !names.is_empty()),
                 it.node.clone(),
                 Some(counted(it.count as usize, "time")),
             ];
@@ -387,7 +284,7 @@ impl Details<'_> {
                 "{} ({}): {}",
                 it.kind,
                 joined(circumstances.iter().flatten()),
-                problem_detail(it)
+                problem_detail(self.scope, it)
             );
             self.sheet
                 .field(&format!("{} ago", age(it.age_seconds)), &text);
@@ -405,10 +302,11 @@ impl Details<'_> {
 
         for (direction, title) in Direction::ALL.into_iter().zip(["SENT", "RECEIVED"]) {
             let (total, lists) = slot.way(direction);
-            self.sheet.title(&format!("{title}: {}", sums(total)));
+            self.sheet
+                .title(&format!("{title}: {}", sums(self.scope, total)));
             if lists.unattributed.messages > 0 {
                 let [bytes, messages] = [Measure::Bytes, Measure::Messages]
-                    .map(|measure| unattributed(slot, direction, measure));
+                    .map(|measure| unattributed(self.scope, slot, direction, measure));
                 self.sheet.field("Unattributed", &format!("{bytes} of the bytes and {messages} of the messages, so the rates below may be too low"));
             }
 
@@ -418,7 +316,11 @@ impl Details<'_> {
             {
                 for it in list {
                     let facts = [
-                        Some(rates(slot.rate(it.bytes), slot.rate(it.messages))),
+                        Some(rates(
+                            self.scope,
+                            slot.rate(it.bytes),
+                            slot.rate(it.messages),
+                        )),
                         it.vhost.as_ref().map(|vhost| format!("in {vhost}")),
                         it.peer.map(|peer| format!("from {peer}")),
                     ];
@@ -435,24 +337,6 @@ impl Details<'_> {
 /// Its messages over their limit in the last hour, in both directions.
 fn over_limit(group: &GroupReport) -> u64 {
     group.sent.traffic.latest.hour.refused + group.received.traffic.latest.hour.refused
-}
-
-fn sums(sums: &Count) -> String {
-    let noun = match sums.messages {
-        0 => return "nothing".to_owned(),
-        1 => "message",
-        _ => "messages",
-    };
-    format!(
-        "{} in {} {noun}, {} over the limit",
-        bytes(sums.bytes),
-        count(sums.messages),
-        count(sums.refused)
-    )
-}
-
-fn rates(bytes: f64, messages: f64) -> String {
-    format!("{}, {} msg/s", byte_rate(bytes), message_rate(messages))
 }
 
 fn joined<'a>(texts: impl IntoIterator<Item = &'a String>) -> String {

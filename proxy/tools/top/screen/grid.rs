@@ -221,7 +221,7 @@ impl Widget for Grid<'_> {
         let rows = self.rows().map(|row| {
             let cells = columns
                 .iter()
-                .map(|column| self.cell(column, row.cell(column.heading)));
+                .map(|column| self.cell(column, &row.cell(column.heading)));
             widgets::Row::new(cells).style(style_of(row.tone))
         });
 

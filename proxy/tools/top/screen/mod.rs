@@ -32,11 +32,9 @@ use ratatui::style::Style;
 use ratatui::widgets::Widget;
 
 use self::controls::Controls;
-use super::filter::Filter;
-use super::tables::{TableScope, Tone};
+use super::tables::{Notation, TableScope, Tone};
 use crate::tools::report::Report;
 use crate::tools::report::records::FoundRecords;
-use crate::tools::shared::text::exact_limit;
 
 #[derive(Debug)]
 pub(super) struct Screen {
@@ -126,12 +124,8 @@ impl Screen {
             ..
         } = &mut self.controls;
         let scope = TableScope {
-            report: &self.report,
-            filter: Filter::new(&self.report, &query.filter),
-            query,
             found: self.found.as_ref(),
-            limit: exact_limit,
-            is_printed: false,
+            ..TableScope::new(&self.report, query, Notation::Screen)
         };
         let of_details = match overlay {
             Some(overlay) => views::draw_overlay(&scope, *view, overlay, cursor, body, buffer),

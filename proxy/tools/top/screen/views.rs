@@ -14,7 +14,8 @@ use super::sheet::Sheet;
 use crate::tools::report::marks::WITHHELD;
 use crate::tools::report::timeline::SlotReport;
 use crate::tools::top::tables::{
-    Listing, Subject, TableScope, UNAVAILABLE, limits, problems, records, timeline, traffic,
+    Listing, Subject, TableScope, UNAVAILABLE, addresses, attention, limits, problems, records,
+    timeline, traffic,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,7 +86,7 @@ pub(super) fn draw(
 
     let mut notes = Sheet::new(area.width);
     for total in listings.iter().flat_map(|listing| &listing.total) {
-        notes.text(total);
+        notes.text(&total.to_string());
     }
     for note in self::notes(scope, view, cursor) {
         notes.text(&note);
@@ -154,7 +155,7 @@ fn listings<'a>(scope: &TableScope<'a>, view: View, most_attention: usize) -> Ve
     match view {
         View::Overview => {
             let mut listings = vec![
-                problems::current_attention(scope, most_attention),
+                attention::current_attention(scope, most_attention),
                 traffic::best(scope),
             ];
             let records = Some(scope)
@@ -177,13 +178,13 @@ fn listings<'a>(scope: &TableScope<'a>, view: View, most_attention: usize) -> Ve
             let lists = sums
                 .into_iter()
                 .chain([records::records(scope), problems::problems(scope)]);
-            [problems::attention(scope)]
+            [attention::attention(scope)]
                 .into_iter()
                 .chain(lists.filter(|it| !it.rows.is_empty()))
                 .collect()
         }
         View::Users => vec![traffic::users(scope)],
-        View::Addresses => vec![traffic::addresses(scope, scope.query.sort)],
+        View::Addresses => vec![addresses::addresses(scope, scope.query.sort)],
         View::Clients => vec![traffic::clients(scope)],
         View::Rules => vec![limits::rules(scope)],
         View::Sizes => vec![limits::largest(scope), limits::other_limits(scope)],
@@ -213,7 +214,7 @@ fn notes(scope: &TableScope<'_>, view: View, cursor: &Cursor) -> Vec<String> {
                 );
             }
             let records = records::known(scope, scope.query.filter.trim());
-            notes.extend(records.map(|known| known.coverage));
+            notes.extend(records.map(|known| known.coverage.to_string()));
             notes
         }
         View::Problems => Vec::from_iter(report.advertises_limits.then(|| WITHHELD.to_owned())),

@@ -2,10 +2,11 @@
 
 use policy::Direction;
 
-use super::{Listing, Row, Subject, TableScope, Tone, bound, dated};
+use super::{Listing, Notation, Row, Subject, TableScope, Tone, cell, rule_cell};
 use crate::settings::cli::counted;
-use crate::tools::report::RuleReport;
-use crate::tools::shared::text::{age, bytes, count};
+use crate::tools::report::{DirectionReport, Mark, OtherLimit, RuleReport};
+use crate::tools::shared::rich::{Emphasis, RowKind, Text, quiet, strong};
+use crate::tools::shared::text::{age, bytes};
 use crate::tools::top::headings::*;
 use crate::tools::top::query::Span;
 
@@ -20,21 +21,35 @@ pub(crate) fn rules<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             0 if rule.mark.is_some() || !rule.throttled.is_empty() => Tone::Warning,
             over_limit => Tone::of(over_limit),
         };
+        let notation = scope.notation;
         let largest = match rule.largest {
-            0 => "-".to_owned(),
+            0 => notation.none().into(),
             size => {
-                bound(rule.largest_is_lower_bound).to_owned()
-                    + &dated(size, rule.largest_age_seconds)
+                notation.bound(rule.largest_is_lower_bound)
+                    + notation.dated(size, rule.limit, rule.largest_age_seconds)
             }
         };
-        let limit = rule.amount.clone();
-        let cells = [
-            (RULE, rule.rule.to_string()),
-            (LIMIT, limit.unwrap_or_else(|| (scope.limit)(rule.limit))),
-            (LARGEST, largest),
-            (APPLIED, rule.applied.clone()),
-            (OVER_IN_WORDS, over(rule)),
+        let mut limit = scope.limit(rule.limit);
+        if let Some(amount) = &rule.amount {
+            limit.text = amount.into();
+        }
+        let over_limit = rule.refused.messages + rule.would_refuse.messages;
+        let events = over_limit + rule.throttled.values().sum::<u64>();
+        let mut cells = vec![
+            rule_cell(&rule.rule),
+            limit,
+            cell(LARGEST, largest).by(rule.largest),
+            cell(APPLIED, &rule.applied),
+            cell(OVER_IN_WORDS, over(notation, rule)).by(events),
         ];
+        if notation.is_page() {
+            let (urgency, warning) = match rule.mark {
+                None => (0, ""),
+                Some(Mark::Near) => (1, "a message came close to this limit"),
+                Some(Mark::TooLow) => (2, "too low for a recent message"),
+            };
+            cells.push(cell(WARNING, strong(Emphasis::Warning, warning)).by(urgency));
+        }
         Row::new((&rule.rule, &rule.kind), Subject::Rule(rule), tone, cells)
     });
 
@@ -59,6 +74,7 @@ pub(crate) fn rules<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             (APPLIED, 2),
             (OVER_IN_WORDS, 3),
         ],
+        paged: vec![RULE, LIMIT, LARGEST, APPLIED, OVER_IN_WORDS, WARNING],
         sorted_by: None,
         caveat: None,
         total: None,
@@ -66,25 +82,27 @@ pub(crate) fn rules<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     }
 }
 
-fn over(rule: &RuleReport) -> String {
+fn over(notation: Notation, rule: &RuleReport) -> Text {
     let mut parts = Vec::new();
     for (load, what) in [(rule.refused, "refused"), (rule.would_refuse, "in dry run")] {
         if load.messages > 0 {
-            let (messages, total) = (count(load.messages), bytes(load.bytes));
+            let messages = notation.count(load.messages);
+            let total = notation.beside(load.bytes, rule.limit);
             parts.push(format!("{messages} {what} ({total} in total)"));
         }
     }
     for (label, &events) in &rule.throttled {
         let reworded = EVENT_TEXTS.iter().find(|(other, _)| other == label);
         let text = reworded.map_or(&**label, |(_, text)| text);
-        parts.push(format!("{} {text}", count(events)));
+        parts.push(format!("{} {text}", notation.count(events)));
     }
 
-    match rule.mark {
-        None if parts.is_empty() => "0".to_owned(),
-        None => parts.join(", "),
-        Some(mark) if parts.is_empty() => format!("0, but {mark}"),
-        Some(mark) => format!("{}, {mark}", parts.join(", ")),
+    // The page has a column for the mark.
+    match rule.mark.filter(|_| !notation.is_page()) {
+        None if parts.is_empty() => quiet(notation.pick("0", "none")),
+        None => parts.join(", ").into(),
+        Some(mark) if parts.is_empty() => format!("0, but {mark}").into(),
+        Some(mark) => format!("{}, {mark}", parts.join(", ")).into(),
     }
 }
 
@@ -96,14 +114,14 @@ pub(crate) fn largest<'a>(scope: &TableScope<'a>) -> Listing<'a> {
 
     let rows = kept.map(|entry| {
         let cells = [
-            (CLIENT, scope.name(&entry.client)),
-            (FROM, entry.client.peer.to_string()),
-            (ADDRESS, entry.address.clone()),
-            (DIRECTION, entry.direction.clone()),
-            (SIZE, bytes(entry.size)),
-            (LIMIT, (scope.limit)(entry.limit)),
-            (RULE, entry.rule.to_string()),
-            (AGO, age(entry.age_seconds)),
+            cell(CLIENT, scope.name(&entry.client)),
+            cell(FROM, entry.client.peer.to_string()),
+            cell(ADDRESS, RowKind::Address.link(&entry.address)),
+            cell(DIRECTION, &entry.direction),
+            cell(SIZE, scope.notation.size(entry.size, entry.limit)).by(entry.size),
+            scope.limit(entry.limit),
+            rule_cell(&entry.rule),
+            scope.ago(entry.age_seconds),
         ];
         let cells = cells.into_iter().chain(scope.vhosts(&entry.client.vhost));
 
@@ -117,7 +135,7 @@ pub(crate) fn largest<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     });
 
     let covered = match scope.report.has_earlier_sizes {
-        true => scope.whole(Span::Day),
+        true => scope.whole(Span::Day).into(),
         false => scope.covered(Span::Day),
     };
     Listing {
@@ -133,6 +151,7 @@ pub(crate) fn largest<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             (LIMIT, 3),
             (AGO, 3),
         ],
+        paged: vec![CLIENT, SIZE, LIMIT, AGO, ADDRESS, DIRECTION, VHOST, FROM],
         sorted_by: Some(SIZE),
         caveat: None,
         total: None,
@@ -142,10 +161,10 @@ pub(crate) fn largest<'a>(scope: &TableScope<'a>) -> Listing<'a> {
 
 pub(crate) fn other_limits<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     let report = scope.report;
-    let [sent, received] = report.exact_from;
-    let (traffic, exact_from, flag) = match scope.query.direction {
-        Direction::ToBroker => (&report.sent, sent, "--max-message-size"),
-        Direction::ToClient => (&report.received, received, "--max-receive-size"),
+    let (traffic, _) = totals(scope);
+    let flag = match scope.query.direction {
+        Direction::ToBroker => "--max-message-size",
+        Direction::ToClient => "--max-receive-size",
     };
 
     // Limits that would refuse as many messages as the next larger one say nothing new.
@@ -161,35 +180,15 @@ pub(crate) fn other_limits<'a>(scope: &TableScope<'a>) -> Listing<'a> {
         });
 
     let rows = limits.filter_map(|(position, other)| {
-        let clients = Vec::from_iter(other.refused.day.clients.iter().filter_map(|client| {
-            let messages = scope
-                .filter
-                .over_other_limit(client, scope.query.direction, position);
-            // The name is that of a user, or of its only client with such messages.
-            let mut rows = report.by_user.iter().chain(&report.by_client);
-            let user = rows
-                .find(|row| row.name == client.name)
-                .and_then(|row| row.user.as_deref());
-            let name = scope.separated(&client.name, user);
-            (messages > 0).then(|| format!("{name} ({})", count(messages)))
-        }));
-        let refused = |span: Span| {
-            let covered = *span.of(&report.covered_seconds);
-            let bound = match report.reload_age_seconds {
-                _ if other.limit < exact_from => "at most ",
-                Some(age) if exact_from > 0 && age <= covered => "at least ",
-                _ => "",
-            };
-            format!("{bound}{}", count(span.of(&other.refused).messages))
-        };
+        let senders = senders_over(scope, other, position, Span::Day);
+        let is_kept = scope.filter.is_empty() || !senders.is_empty();
         let cells = [
-            (LIMIT, bytes(other.limit)),
-            (HOUR, refused(Span::Hour)),
-            (DAY, refused(Span::Day)),
-            (MOST_FROM, clients.join(", ")),
+            cell(LIMIT, bytes(other.limit)),
+            cell(HOUR, refused_by(scope, other, Span::Hour)),
+            cell(DAY, refused_by(scope, other, Span::Day)),
+            cell(MOST_FROM, senders),
         ];
-        (scope.filter.is_empty() || !clients.is_empty())
-            .then(|| Row::new(other.limit, Subject::Cells, Tone::Plain, cells))
+        is_kept.then(|| Row::new(other.limit, Subject::Cells, Tone::Plain, cells))
     });
 
     let mut title = format!("WHAT ANOTHER {flag} WOULD REFUSE");
@@ -203,13 +202,7 @@ pub(crate) fn other_limits<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     } else if scope.is_cut(Span::Day) {
         title += &format!(", DAY {}", scope.since_start());
     }
-    // Unless the numbers are exact, they need the verdicts under the default in force, which a reload forgets.
-    let covered = report.covered_seconds.day;
-    if let Some(seconds) = report.reload_age_seconds
-        && seconds <= covered
-        && exact_from > 0
-        && traffic.limit > 0
-    {
+    if let Some(seconds) = reload_within(scope, Span::Day).filter(|_| traffic.limit > 0) {
         title += &format!(
             ", over {} since reload {} ago",
             bytes(traffic.limit),
@@ -221,9 +214,57 @@ pub(crate) fn other_limits<'a>(scope: &TableScope<'a>) -> Listing<'a> {
         title,
         printed: vec![LIMIT, HOUR, DAY, MOST_FROM],
         shown: vec![(LIMIT, 0), (HOUR, 1), (DAY, 1), (MOST_FROM, 2)],
-        sorted_by: None,
-        caveat: None,
-        total: None,
         rows: rows.collect(),
+        ..Listing::default()
     }
+}
+
+/// All messages in the chosen direction, and the other limit below which their refusals are an upper bound.
+pub(crate) fn totals<'a>(scope: &TableScope<'a>) -> (&'a DirectionReport, u64) {
+    let [sent, received] = scope.report.exact_from;
+    match scope.query.direction {
+        Direction::ToBroker => (&scope.report.sent, sent),
+        Direction::ToClient => (&scope.report.received, received),
+    }
+}
+
+/// The age of a reload that has left the numbers of a span incomplete. Unless they are exact, they need the verdicts
+/// under the default in force, which a reload forgets.
+pub(crate) fn reload_within(scope: &TableScope<'_>, span: Span) -> Option<u64> {
+    let (report, (_, exact_from)) = (scope.report, totals(scope));
+    let age = report.reload_age_seconds?;
+    (exact_from > 0 && age <= *span.of(&report.covered_seconds)).then_some(age)
+}
+
+/// The number of messages that another default would refuse.
+pub(crate) fn refused_by(scope: &TableScope<'_>, other: &OtherLimit, span: Span) -> String {
+    let (_, exact_from) = totals(scope);
+    let bound = match reload_within(scope, span) {
+        _ if other.limit < exact_from => "at most ",
+        Some(_) => "at least ",
+        None => "",
+    };
+    let messages = span.of(&other.refused).messages;
+    format!("{bound}{}", scope.notation.count(messages))
+}
+
+/// The senders of these messages that the filter keeps. `position` is that of the default in `other_limits`.
+pub(crate) fn senders_over(
+    scope: &TableScope<'_>,
+    other: &OtherLimit,
+    position: usize,
+    span: Span,
+) -> Text {
+    let (report, direction) = (scope.report, scope.query.direction);
+    let senders = span.of(&other.refused).clients.iter().map(|sender| {
+        let messages = scope
+            .filter
+            .over_other_limit(sender, direction, span, position);
+        // The name is that of a user, or of its only client with such messages.
+        let mut rows = report.by_user.iter().chain(&report.by_client);
+        let row = rows.find(|row| row.name == sender.name);
+        let name = scope.separated(&sender.name, row.and_then(|row| row.user.as_deref()));
+        (messages > 0).then(|| name + format!(" ({})", scope.notation.count(messages)))
+    });
+    Text::joined(senders, ", ")
 }

@@ -1,51 +1,58 @@
-//! The facts as tables, filtered and sorted. The screen and `--once` each choose their columns from the same rows.
+//! The facts as tables, filtered and sorted. The screen, `--once` and the page each choose their columns from the same
+//! rows, and differ in their [`Notation`].
 //!
 //! Counters include the messages of a dry run, so their heading is `OVER`: over the limit.
 
+pub(super) mod addresses;
+pub(super) mod attention;
 pub(super) mod limits;
+mod names;
+mod notation;
+mod peak;
 pub(super) mod problems;
+pub(super) mod profile;
 pub(super) mod records;
 pub(super) mod timeline;
 pub(super) mod traffic;
 
 use std::collections::HashSet;
 
+pub(super) use self::notation::Notation;
 use super::filter::Filter;
-use super::headings::{OUTAGES, VHOST};
+use super::headings::{AGO, LIMIT, OUTAGES, RULE, VHOST};
 use super::query::{Query, Span};
 use crate::services::telemetry::Record;
-use crate::services::traffic::ProblemKind;
+use crate::services::traffic::{Outdated, ProblemKind, ProblemReport};
 use crate::settings::cli::counted;
 use crate::tools::report::attention::Attention;
-use crate::tools::report::marks::NO_USER;
 use crate::tools::report::records::FoundRecords;
 use crate::tools::report::timeline::SlotReport;
-use crate::tools::report::{
-    AddressReport, ClientName, GroupReport, MessageReport, Report, RuleReport,
-};
-use crate::tools::shared::text::{AFTER_USER, Heading, age, bytes, count, notable_age, printable};
+use crate::tools::report::{AddressReport, GroupReport, MessageReport, Report, RuleReport};
+use crate::tools::shared::rich::{Emphasis, RowKind, Run, Text};
+use crate::tools::shared::text::{Heading, age, count, printable};
 
 #[derive(Debug, Default)]
 pub(crate) struct Listing<'a> {
+    /// For a terminal.
     pub(super) title: String,
     /// The columns of `--once`. Scripts read them, so new ones come last.
     pub(super) printed: Vec<Heading>,
     /// The columns of the screen, each with its rank. A narrow screen drops the highest ranks, and 0 is the row's name.
     pub(super) shown: Vec<(Heading, u8)>,
+    /// The columns of the page. A phone shows only the first ones.
+    pub(super) paged: Vec<Heading>,
     pub(super) sorted_by: Option<Heading>,
     /// What the reader must know before the rows, such as that none of them was searched for.
     pub(super) caveat: Option<String>,
-    /// A sentence below the rows, such as their sums.
-    pub(super) total: Option<String>,
+    /// A sentence beside the rows, such as their sums.
+    pub(super) total: Option<Text>,
     pub(super) rows: Vec<Row<'a>>,
 }
 
 impl Listing<'_> {
     /// Only some sites have a column such as that of vhosts.
     pub(super) fn has(&self, heading: Heading) -> bool {
-        self.rows
-            .iter()
-            .any(|row| row.cells.iter().any(|(it, _)| *it == heading))
+        self.rows.iter().any(|row| row.find(heading).is_some())
     }
 }
 
@@ -55,8 +62,9 @@ pub(super) struct Row<'a> {
     pub(super) key: String,
     pub(super) subject: Subject<'a>,
     pub(super) tone: Tone,
-    /// Their texts are printable.
-    cells: Vec<(Heading, String)>,
+    /// Whether the filter matches its own names. Such rows come first in any order.
+    pub(super) is_exact: bool,
+    pub(super) cells: Vec<Cell>,
 }
 
 impl<'a> Row<'a> {
@@ -64,26 +72,61 @@ impl<'a> Row<'a> {
         key: impl std::fmt::Debug,
         subject: Subject<'a>,
         tone: Tone,
-        cells: impl IntoIterator<Item = (Heading, String)>,
+        cells: impl IntoIterator<Item = Cell>,
     ) -> Self {
-        let cells = cells
-            .into_iter()
-            .map(|(heading, text)| (heading, printable(&text)));
         Self {
             key: format!("{key:?}"),
             subject,
             tone,
-            cells: cells.collect(),
+            is_exact: false,
+            cells: cells.into_iter().collect(),
         }
     }
 
-    pub(super) fn cells(&self) -> &[(Heading, String)] {
-        &self.cells
+    fn find(&self, heading: Heading) -> Option<&Cell> {
+        self.cells.iter().find(|cell| cell.heading == heading)
     }
 
-    pub(super) fn cell(&self, heading: Heading) -> &str {
-        let found = self.cells.iter().find(|(it, _)| *it == heading);
-        found.map_or("", |(_, text)| text)
+    /// The printable words of a cell, for a terminal.
+    pub(super) fn cell(&self, heading: Heading) -> String {
+        let words = self.find(heading).map(|cell| cell.text.to_string());
+        printable(&words.unwrap_or_default())
+    }
+
+    /// Removes a cell. A missing one is empty.
+    pub(super) fn take(&mut self, heading: Heading) -> Cell {
+        match self.cells.iter().position(|cell| cell.heading == heading) {
+            Some(at) => self.cells.swap_remove(at),
+            None => cell(heading, ""),
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Cell {
+    pub(super) heading: Heading,
+    pub(super) text: Text,
+    /// The figure by which the page sorts it. Without one, the words decide.
+    pub(super) order: Option<f64>,
+}
+
+fn cell(heading: Heading, text: impl Into<Text>) -> Cell {
+    Cell {
+        heading,
+        text: text.into(),
+        order: None,
+    }
+}
+
+impl Cell {
+    /// A missing figure is the lowest.
+    fn by(self, figure: impl Into<Option<u64>>) -> Self {
+        self.by_rate(figure.into().map_or(-1.0, |it| it as f64))
+    }
+
+    fn by_rate(self, figure: f64) -> Self {
+        let order = Some(figure);
+        Self { order, ..self }
     }
 }
 
@@ -131,13 +174,20 @@ pub(crate) struct TableScope<'a> {
     pub(super) filter: Filter<'a>,
     /// The answer to the latest search in the records.
     pub(super) found: Option<&'a FoundRecords>,
-    /// Writes a limit. `--once` has no decimal units.
-    pub(super) limit: fn(u64) -> String,
-    /// Whether the rows are for `--once`, whose names scripts read.
-    pub(super) is_printed: bool,
+    pub(super) notation: Notation,
 }
 
-impl TableScope<'_> {
+impl<'a> TableScope<'a> {
+    pub(super) fn new(report: &'a Report, query: &'a Query, notation: Notation) -> Self {
+        Self {
+            report,
+            query,
+            filter: Filter::new(report, &query.filter),
+            found: None,
+            notation,
+        }
+    }
+
     /// What to say if the filter leaves no row.
     pub(super) fn no_match(&self) -> Vec<String> {
         let first = format!("Nothing matches \"{}\".", printable(&self.query.filter));
@@ -145,10 +195,10 @@ impl TableScope<'_> {
     }
 
     /// The time that a table covers. For a snapshot, it ends when that was taken.
-    pub(super) fn covered(&self, span: Span) -> String {
+    pub(super) fn covered(&self, span: Span) -> Text {
         match self.is_cut(span) {
             true => self.since_start(),
-            false => self.whole(span),
+            false => self.whole(span).into(),
         }
     }
 
@@ -157,23 +207,23 @@ impl TableScope<'_> {
         self.report.uptime_seconds < span.seconds()
     }
 
-    /// The period of the logins, as part of a sentence.
-    pub(super) fn within_hour(&self) -> String {
-        match self.is_cut(Span::Hour) {
+    /// The time that a running sizegate covers, as part of a sentence.
+    pub(super) fn within(&self, span: Span) -> Text {
+        match self.is_cut(span) {
             true => self.since_start(),
-            false => "in the last hour".to_owned(),
+            false => format!("in the last {}", span.name()).into(),
         }
     }
 
-    fn since_start(&self) -> String {
+    fn since_start(&self) -> Text {
         match self.report.started_at {
-            Some(start) => format!("since {} UTC", time_of_day(start)),
-            None => self.covered_entirely().to_owned(),
+            Some(minute) => Text::of("since ") + Run::Minute { minute },
+            None => self.covered_entirely().into(),
         }
     }
 
     fn whole(&self, span: Span) -> String {
-        let span = if span == Span::Hour { "hour" } else { "day" };
+        let span = span.name();
         match self.report.sources.len() {
             0 => format!("last {span}"),
             1 => format!("the {span} before the snapshot"),
@@ -190,42 +240,47 @@ impl TableScope<'_> {
         }
     }
 
-    pub(super) fn name(&self, client: &ClientName) -> String {
-        match client.user {
-            Some(_) => self.separated(&client.name, client.user.as_deref()),
-            None => self.anonymous(&client.name),
-        }
-    }
-
-    /// The name of a user or a client, in which a screen shows where the user ends.
-    pub(super) fn separated(&self, name: &str, user: Option<&str>) -> String {
-        let id = user.and_then(|user| name.strip_prefix(user)?.strip_prefix(' '));
-        match user.zip(id) {
-            Some((user, id)) if !self.is_printed => format!("{user}{AFTER_USER}{id}"),
-            _ => name.to_owned(),
-        }
-    }
-
-    /// The name in a row of users or clients.
-    pub(super) fn row_name(&self, row: &GroupReport) -> String {
-        match row.is_anonymous {
-            true => self.anonymous(&row.name),
-            false => self.separated(&row.name, row.user.as_deref()),
-        }
-    }
-
-    /// The name of a client without a user, which must not look like that of a user.
-    fn anonymous(&self, name: &str) -> String {
-        match self.report.has_users {
-            true => format!("{NO_USER} {name}"),
-            false => name.to_owned(),
-        }
-    }
-
     /// The cell with the vhosts of a row, on a site that has several.
-    fn vhosts<'b>(&self, names: impl IntoIterator<Item = &'b String>) -> Option<(Heading, String)> {
-        self.report.has_vhosts.then(|| (VHOST, listed(names)))
+    fn vhosts<'b>(&self, names: impl IntoIterator<Item = &'b String>) -> Option<Cell> {
+        self.report.has_vhosts.then(|| cell(VHOST, listed(names)))
     }
+
+    /// The cell of a size limit. No limit is the highest.
+    fn limit(&self, limit: u64) -> Cell {
+        let order = if limit == 0 { u64::MAX } else { limit };
+        cell(LIMIT, self.notation.limit(limit)).by(order)
+    }
+
+    fn ago(&self, seconds: u64) -> Cell {
+        cell(AGO, self.notation.when(seconds)).by(seconds)
+    }
+
+    /// The age of a problem. That of an outage is the time since it began.
+    fn ago_or_for(&self, kind: &str, seconds: u64) -> Cell {
+        match self.notation.is_page() && OUTAGES.iter().any(|it| it.name() == kind) {
+            true => cell(AGO, format!("for {}", self.notation.duration(seconds))).by(seconds),
+            false => self.ago(seconds),
+        }
+    }
+
+    /// A figure that some rows lack.
+    fn optional(&self, heading: Heading, figure: Option<u64>, is_lower_bound: bool) -> Cell {
+        let text = match figure {
+            Some(figure) => self.notation.bound(is_lower_bound) + self.notation.count(figure),
+            None => self.notation.none().into(),
+        };
+        cell(heading, text).by(figure)
+    }
+}
+
+fn rule_cell(rule: &str) -> Cell {
+    cell(RULE, RowKind::Rule.link(rule))
+}
+
+/// A text about a problem or a refusal, after the mark of an outdated one. A narrow screen cuts off the end.
+fn with_mark(text: impl Into<Text>, outdated: Option<Outdated>) -> Text {
+    let mark = outdated.map(|mark| Text::of(mark.to_string()).marked(Emphasis::Strong) + "; ");
+    Text::of(mark) + text
 }
 
 pub(super) fn headline(report: &Report) -> String {
@@ -267,19 +322,13 @@ pub(super) fn alarms(report: &Report) -> Vec<String> {
     let shutdown = report.shutting_down.then(|| "shutting down".to_owned());
     let reason = report.blocked_reason.as_ref();
     let block = reason.map(|reason| format!("{}: {}", ProblemKind::Blocked, printable(reason)));
-    let outage = report.problems.iter().find(|it| OUTAGES.contains(&it.kind));
-    let outage = outage.map(|it| format!("{} for {}", it.kind, age(it.age_seconds)));
+    let outage = outage(report).map(|it| format!("{} for {}", it.kind, age(it.age_seconds)));
     outage.into_iter().chain(shutdown).chain(block).collect()
 }
 
-/// The hour and the minute of some seconds since 1970, in UTC as in the log.
-pub(super) fn time_of_day(seconds: u64) -> String {
-    format!("{:02}:{:02}", seconds / 3_600 % 24, seconds / 60 % 60)
-}
-
-/// The mark before a figure that may be too low.
-pub(super) fn bound(is_lower_bound: bool) -> &'static str {
-    if is_lower_bound { "≥" } else { "" }
+/// The problem with which no client can log in.
+pub(super) fn outage(report: &Report) -> Option<&ProblemReport> {
+    report.problems.iter().find(|it| OUTAGES.contains(&it.kind))
 }
 
 fn listed<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
@@ -287,36 +336,6 @@ fn listed<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
         [first, others @ ..] if others.len() > 2 => format!("{first} and {} more", others.len()),
         names => names.join(", "),
     }
-}
-
-/// A size with its age, as in `28.7Mi (90d)`.
-fn dated(size: u64, age_seconds: Option<u64>) -> String {
-    match age_seconds.and_then(notable_age) {
-        Some(age) => format!("{} ({age})", bytes(size)),
-        None => bytes(size),
-    }
-}
-
-pub(super) fn byte_rate(per_second: f64) -> String {
-    match per_second.ceil() as u64 {
-        0 => "0".to_owned(),
-        few @ 1..1024 => format!("{few}B/s"),
-        many => format!("{}/s", bytes(many)),
-    }
-}
-
-/// Messages a second. Many devices send less than one.
-pub(super) fn message_rate(per_second: f64) -> String {
-    match per_second {
-        0.0 => "0".to_owned(),
-        ..0.095 => "<0.1".to_owned(),
-        ..10.0 => ((per_second * 10.0).round() / 10.0).to_string(),
-        _ => count(per_second.round() as u64),
-    }
-}
-
-pub(super) fn share(percent: Option<u64>) -> String {
-    percent.map_or("-".to_owned(), |it| format!("{it}%"))
 }
 
 /// Why there are neither rates nor a timeline.

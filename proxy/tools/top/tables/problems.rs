@@ -1,84 +1,15 @@
-//! The tables of what needs attention, of the messages over their limit, and of other problems.
+//! The tables of the messages over their limit, and of other problems.
 
-use policy::VerdictKind;
+use policy::{Direction, VerdictKind};
 
 use super::records::known;
-use super::{Listing, Row, Subject, TableScope, Tone};
+use super::{Listing, Notation, Row, Subject, TableScope, Tone, cell, rule_cell, with_mark};
 use crate::services::traffic::{Outdated, ProblemReport, Recency};
 use crate::tools::report::OversizedReport;
-use crate::tools::report::attention::Severity;
-use crate::tools::report::links::linked;
-use crate::tools::shared::text::{age, bytes, count, with_backlog, with_hint, with_mark};
+use crate::tools::shared::rich::{RowKind, Text, quiet};
+use crate::tools::shared::text::{AFTER_USER, count, with_backlog, with_hint};
 use crate::tools::top::headings::*;
 use crate::tools::top::query::Span;
-
-/// The entries of [`attention`] that have not ended, as many as fit the overview.
-pub(crate) fn current_attention<'a>(scope: &TableScope<'a>, most: usize) -> Listing<'a> {
-    let mut listing = attention(scope);
-    let all = listing.rows.len();
-    listing.rows.retain(
-        |row| !matches!(row.subject, Subject::Attention(it) if it.recency == Recency::Ended),
-    );
-    let current = listing.rows.len();
-    listing.rows.truncate(most);
-
-    let mut entries = scope.report.attention.iter();
-    if all > 0 && entries.all(|it| it.recency == Recency::Ended) {
-        listing.title = format!("{ALL_CLEAR} now");
-    }
-    let cut = (current > most).then(|| format!("{most} of {current}"));
-    let earlier = (all > current).then(|| format!("{} earlier", all - current));
-    let omitted = Vec::from_iter(cut.into_iter().chain(earlier));
-    if !omitted.is_empty() {
-        listing.title += &format!(" ({}; press 2 for all)", omitted.join(", and "));
-    }
-    listing
-}
-
-pub(crate) fn attention<'a>(scope: &TableScope<'a>) -> Listing<'a> {
-    let all = &scope.report.attention;
-    let rows = Vec::from_iter(scope.filter.attention(all).into_iter().map(|entry| {
-        let name = match &entry.who {
-            Some(who) => who,
-            None if entry.name.is_empty() => "(site)",
-            None => &entry.name,
-        };
-        let several = if entry.several_clients { SEVERAL } else { "" };
-        let detail = entry.brief.as_ref().unwrap_or(&entry.detail);
-        let cells = [
-            (WHO, format!("{name}{several}")),
-            (WHAT, entry.summary.clone()),
-            (AGO, entry.age_seconds.map_or("-".into(), age)),
-            (DETAIL, with_mark(detail, entry.outdated)),
-        ];
-
-        let tone = match entry.severity {
-            _ if entry.recency == Recency::Ended => Tone::Faded,
-            Severity::Alarm => Tone::Alarm,
-            Severity::Warning => Tone::Warning,
-        };
-        // Several rules can have the same kind of problem.
-        let stable_key = match linked(&scope.report.problems, &entry.problems).next() {
-            Some(problem) => (&entry.summary, problem.rule.as_ref()),
-            None => (&entry.name, None),
-        };
-        let key = (entry.kind, stable_key);
-        Row::new(key, Subject::Attention(entry), tone, cells)
-    }));
-
-    let title = match all.len().saturating_sub(rows.len()) {
-        _ if all.is_empty() => format!("{ALL_CLEAR}."),
-        0 => "NEEDS ATTENTION".to_owned(),
-        hidden => format!("NEEDS ATTENTION, {hidden} hidden by the filter"),
-    };
-
-    Listing {
-        title,
-        shown: vec![(WHO, 0), (WHAT, 1), (AGO, 2), (DETAIL, 3)],
-        rows,
-        ..Listing::default()
-    }
-}
 
 pub(crate) fn problems<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     let kept = scope
@@ -115,16 +46,38 @@ pub(crate) fn problems<'a>(scope: &TableScope<'a>) -> Listing<'a> {
         });
     }
 
-    let rows = kept.map(|problem| {
+    let time = if scope.report.sources.is_empty() {
+        ""
+    } else {
+        " at the time"
+    };
+    Listing {
+        title: format!("PROBLEMS{time}: {}", kinds.join(", ")),
+        ..these_problems(scope, kept)
+    }
+}
+
+pub(crate) fn these_problems<'a>(
+    scope: &TableScope<'a>,
+    problems: impl Iterator<Item = &'a ProblemReport>,
+) -> Listing<'a> {
+    let rows = problems.map(|problem| {
+        let kind = match problem.outdated.is_some() && problem.waiting_bytes.is_none() {
+            true => quiet(problem.kind.name()),
+            false => problem.kind.name().into(),
+        };
         let mut cells = vec![
-            (CLIENT, client_names(scope, problem)),
-            (PROBLEM, problem.kind.to_string()),
-            (DETAIL, problem_detail(problem)),
-            (COUNT, count(problem.count)),
-            (AGO, age(problem.age_seconds)),
+            cell(CLIENT, client_names(scope, problem)),
+            cell(PROBLEM, kind),
+            cell(DETAIL, problem_detail(scope, problem)),
+            cell(COUNT, scope.notation.count(problem.count)).by(problem.count),
+            scope.ago_or_for(problem.kind.name(), problem.age_seconds),
         ];
         cells.extend(scope.vhosts(&problem.vhost));
-        cells.extend(problem.node.clone().map(|node| (NODE, node)));
+        cells.extend(problem.node.as_ref().map(|node| cell(NODE, node)));
+        if scope.notation.is_page() {
+            cells.push(cell(FROM, problem.peer.map(|peer| peer.to_string())));
+        }
 
         // The IP address is that of the latest client, so it only identifies a problem without other names.
         let peer = problem
@@ -144,13 +97,7 @@ pub(crate) fn problems<'a>(scope: &TableScope<'a>) -> Listing<'a> {
         Row::new(key, Subject::Cells, tone, cells)
     });
 
-    let time = if scope.report.sources.is_empty() {
-        ""
-    } else {
-        " at the time"
-    };
     Listing {
-        title: format!("PROBLEMS{time}: {}", kinds.join(", ")),
         printed: vec![AGO, COUNT, NODE, PROBLEM, CLIENT, DETAIL, VHOST],
         shown: vec![
             (CLIENT, 0),
@@ -161,72 +108,99 @@ pub(crate) fn problems<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             (AGO, 2),
             (DETAIL, 4),
         ],
-        sorted_by: None,
-        caveat: None,
-        total: None,
+        paged: vec![PROBLEM, AGO, COUNT, DETAIL, CLIENT, VHOST, FROM],
         rows: rows.collect(),
+        ..Listing::default()
     }
 }
 
-/// The user, the client id and the IP address of a problem, or else their numbers.
-pub(crate) fn client_names(scope: &TableScope<'_>, problem: &ProblemReport) -> String {
+/// The user and the client id of a problem, or else their numbers. A terminal adds the IP address.
+pub(crate) fn client_names(scope: &TableScope<'_>, problem: &ProblemReport) -> Text {
     if let Some(who) = &problem.who {
-        return who.clone();
+        return who.into();
     }
 
-    // The text of a refused login has its claimed name already.
-    let claimed = problem.rule.as_ref().and(problem.claimed_name.as_ref());
-    let user = problem.client.as_ref().or(claimed).cloned();
+    // The text of a refused login has its claimed name already, so a terminal saves that room.
+    let notation = scope.notation;
+    let has_room = notation.is_page() || problem.rule.is_some();
+    let claimed = problem.claimed_name.as_ref().filter(|_| has_room);
+    let user = problem.client.as_ref().or(claimed);
     let sole_id = problem.sole_id.as_ref();
-    let sole_id = sole_id.filter(|id| !scope.is_printed && Some(*id) != user.as_ref());
-    let id = problem
-        .id()
-        .or(sole_id)
-        .map(|id| match problem.earlier_clients[..] {
-            [] => id.clone(),
-            _ => format!("{id}{SEVERAL_IDS}"),
-        });
-    let name = Vec::from_iter(user.iter().chain(&id).map(String::as_str)).join(" ");
-    let name = Some(scope.separated(&name, user.as_deref())).filter(|name| !name.is_empty());
-    let peer = problem.peer.map(|peer| peer.to_string());
-    Vec::from_iter(name.into_iter().chain(peer)).join(" ")
+    let sole_id = sole_id.filter(|id| notation != Notation::Printed && Some(*id) != user);
+    let id = problem.id().or(sole_id);
+    let id = id.filter(|id| !notation.is_page() || Some(*id) != user);
+    let several = (!problem.earlier_clients.is_empty()).then_some(SEVERAL_IDS);
+    let id = id.map(|id| Text::of(id) + quiet(several));
+
+    let user = user.map(|name| {
+        let is_known = problem.client.is_some();
+        let (mut users, mut clients) = (scope.report.by_user.iter(), scope.report.by_client.iter());
+        if is_known && users.any(|row| row.user.as_ref() == Some(name)) {
+            RowKind::User.link(name)
+        } else if let Some(row) = clients.find(|row| is_known && row.name == *name) {
+            scope.link(row.into())
+        } else {
+            name.into()
+        }
+    });
+    let separator = match notation {
+        Notation::Printed => " ",
+        Notation::Screen | Notation::Page => AFTER_USER,
+    };
+    let peer = problem.peer.filter(|_| !notation.is_page());
+    let names = Text::joined([user, id], separator);
+    Text::joined([names, peer.map(|peer| peer.to_string()).into()], " ")
 }
 
-pub(crate) fn problem_detail(problem: &ProblemReport) -> String {
-    let mut text = with_backlog(&with_hint(problem), problem.waiting_bytes);
+pub(crate) fn problem_detail(scope: &TableScope<'_>, problem: &ProblemReport) -> Text {
+    let waiting = problem.waiting_bytes.map(|it| scope.notation.bytes(it));
+    let mut text = with_backlog(&with_hint(problem), waiting);
     // With several addresses, the column of the client has only their number.
     if let (Some(2..), Some(peer)) = (problem.peer_count, problem.peer) {
         text += &format!("; latest from {peer}");
     }
-    with_mark(&text, problem.outdated)
+    with_mark(text, problem.outdated)
 }
 
 pub(crate) fn oversized<'a>(scope: &TableScope<'a>) -> Listing<'a> {
-    let rows = kept_oversized(scope).map(|entry| {
-        let message = &entry.message;
+    these_refusals(scope, kept_oversized(scope))
+}
+
+pub(crate) fn these_refusals<'a>(
+    scope: &TableScope<'a>,
+    entries: impl Iterator<Item = &'a OversizedReport>,
+) -> Listing<'a> {
+    let rows = entries.map(|entry| {
+        let (message, notation) = (&entry.message, scope.notation);
         let client = &entry.message.client;
-        let name = scope.name(client) + if entry.several_clients { SEVERAL } else { "" };
+        let name = match (&client.user, &client.client) {
+            // The entry for several clients of a user has no client id.
+            (Some(user), None) if *user == client.name => RowKind::User.link(user),
+            _ => scope.name(client),
+        };
+        let name = name + quiet(entry.several_clients.then_some(SEVERAL));
         // The IP address is also the name of a client that has no other.
         let with_ip = match client.peer.to_string() {
-            ip if ip == client.name => ip,
-            ip => format!("{name} {ip}"),
+            _ if notation.is_page() => name.clone(),
+            ip if ip == client.name => ip.into(),
+            ip => name.clone() + " " + ip,
         };
 
         let mut cells = vec![
-            (WHO, name),
-            (CLIENT, with_ip),
-            (FROM, client.peer.to_string()),
-            (ADDRESS, message.address.clone()),
-            (DIRECTION, message.direction.clone()),
-            (SIZE, bytes(message.size)),
-            (LIMIT, (scope.limit)(message.limit)),
-            (RULE, message.rule.to_string()),
-            (RESULT, result(entry)),
-            (COUNT, count(message.messages)),
-            (AGO, age(message.age_seconds)),
+            cell(WHO, name),
+            cell(CLIENT, with_ip),
+            cell(FROM, client.peer.to_string()),
+            cell(ADDRESS, RowKind::Address.link(&message.address)),
+            cell(DIRECTION, &message.direction),
+            cell(SIZE, notation.size(message.size, message.limit)).by(message.size),
+            scope.limit(message.limit),
+            rule_cell(&message.rule),
+            cell(RESULT, result(notation, entry)),
+            cell(COUNT, notation.count(message.messages)).by(message.messages),
+            scope.ago(message.age_seconds),
         ];
         cells.extend(scope.vhosts(&client.vhost));
-        cells.extend(entry.node.clone().map(|node| (NODE, node)));
+        cells.extend(entry.node.as_ref().map(|node| cell(NODE, node)));
 
         let sender = client.user.as_ref().unwrap_or(&client.name);
         let key = (
@@ -270,6 +244,9 @@ pub(crate) fn oversized<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             (RULE, 6),
             (RESULT, 4),
         ],
+        paged: vec![
+            CLIENT, SIZE, LIMIT, AGO, COUNT, ADDRESS, RULE, RESULT, VHOST, FROM,
+        ],
         sorted_by: None,
         caveat: None,
         total: None,
@@ -285,15 +262,17 @@ fn kept_oversized<'a>(scope: &TableScope<'a>) -> impl Iterator<Item = &'a Oversi
         .filter(|entry| scope.filter.keeps(&entry.found_by))
 }
 
-pub(crate) fn result(entry: &OversizedReport) -> String {
+pub(crate) fn result(notation: Notation, entry: &OversizedReport) -> String {
+    let is_delivery = notation.is_page() && entry.message.way() == Direction::ToClient;
+    let subject = if is_delivery { "delivery " } else { "" };
     let result = match (entry.dry_run, entry.message.is_repeated) {
-        (true, _) => "dry run",
-        (false, true) => REPEATED,
+        (true, _) => notation.pick("dry run", "forwarded in dry run"),
+        (false, true) => "refused; same message again?",
         (false, false) => "refused",
     };
     match entry.outdated {
         // A single message is always in the past.
-        None | Some(Outdated::Ended) => result.to_owned(),
-        Some(change) => format!("{result}; {change}"),
+        None | Some(Outdated::Ended) => format!("{subject}{result}"),
+        Some(change) => format!("{subject}{result}; {change}"),
     }
 }

@@ -4,13 +4,14 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use policy::{Direction, VerdictKind};
+use serde_json::Value;
 
-use super::{Listing, Row, Subject, TableScope, Tone, bound};
+use super::{Cell, Listing, Row, Subject, TableScope, Tone, cell, rule_cell};
 use crate::services::telemetry::Record;
-use crate::tools::report::GroupReport;
-use crate::tools::report::records::{is_exact, matching, to_the_second};
+use crate::tools::report::records::{is_exact, matching, moment, seconds_of};
 use crate::tools::report::wanted::Match;
-use crate::tools::shared::text::{Heading, bytes, count};
+use crate::tools::shared::rich::{Emphasis, Named, RowKind, Run, Text, quiet};
+use crate::tools::shared::text::{Heading, bytes};
 use crate::tools::top::headings::*;
 
 /// The known records that match a filter.
@@ -19,7 +20,7 @@ pub(crate) struct KnownRecords<'a> {
     /// Whether all records have been searched.
     covers_all: bool,
     /// Says which records may be missing.
-    pub(crate) coverage: String,
+    pub(crate) coverage: Text,
 }
 
 /// The matches in sizegate's answer to this filter, or else those among the newest records. None for a snapshot.
@@ -30,12 +31,13 @@ pub(crate) fn known<'a>(scope: &TableScope<'a>, filter: &str) -> Option<KnownRec
     let coverage = match source.matches {
         all if all == listed => source.coverage(),
         _ if source.filter != filter => {
-            format!("Only the newest {listed} records have been searched so far.")
+            format!("Only the newest {listed} records have been searched so far.").into()
         }
-        all => format!(
-            "These are {listed} of {all} records; sizegate refusals lists all. {}",
-            source.coverage()
-        ),
+        all => {
+            let part =
+                format!("These are {listed} of {all} records; sizegate refusals lists all. ");
+            Text::of(part) + source.coverage()
+        }
     };
     Some(KnownRecords {
         records: matching(&source.records, filter),
@@ -45,34 +47,30 @@ pub(crate) fn known<'a>(scope: &TableScope<'a>, filter: &str) -> Option<KnownRec
 }
 
 /// A filter that finds the records of a client, and perhaps those of others.
-pub(crate) fn filter_for(client: &GroupReport) -> String {
+pub(crate) fn filter_for(client: &Named) -> String {
+    let is_nameless = client.user.is_empty() && client.id.is_empty();
     let names = [
-        ("vhost", client.vhost()),
-        ("user", client.user.as_deref()),
-        ("client", client.client.as_deref()),
+        ("vhost", &*client.vhost),
+        ("user", &client.user),
+        ("client", &client.id),
+        ("peer", if is_nameless { &client.name } else { "" }),
     ];
-    let is_nameless = client.user.is_none() && client.client.is_none();
-    let peer = ("peer", is_nameless.then_some(&*client.from));
-    let names = names.into_iter().chain([peer]);
+    let names = names.into_iter().filter(|(_, name)| !name.is_empty());
     // A comma in a name could begin another selector.
-    let selectors =
-        names.filter_map(|(kind, name)| Some(format!("{kind}:{}", name?.replace(',', "*"))));
+    let selectors = names.map(|(kind, name)| format!("{kind}:{}", name.replace(',', "*")));
     Vec::from_iter(selectors).join(",")
 }
 
-/// Whether a record is from the client with this row.
-pub(crate) fn is_from(record: &Record, client: &GroupReport) -> bool {
-    let context = &record.context;
-    let names = [&context.vhost, &context.user, &context.client];
-    let names = names.map(|name| name.as_deref().filter(|name| !name.is_empty()));
-    let has_name = client.user.is_some() || client.client.is_some();
-    names
-        == [
-            client.vhost(),
-            client.user.as_deref(),
-            client.client.as_deref(),
-        ]
-        && (has_name || context.peer.ip().to_string() == client.from)
+/// The known records of one client. A sum for its user and an address may have the size of another client.
+pub(crate) fn known_of<'a>(scope: &TableScope<'a>, client: &Named) -> Option<KnownRecords<'a>> {
+    let mut known = known(scope, &filter_for(client))?;
+    let has_name = !client.user.is_empty() || !client.id.is_empty();
+    known.records.retain(|record| {
+        let own = Named::from(&***record);
+        (&own.vhost, &own.user, &own.id) == (&client.vhost, &client.user, &client.id)
+            && (has_name || own.name == client.name)
+    });
+    Some(known)
 }
 
 pub(crate) fn records<'a>(scope: &TableScope<'a>) -> Listing<'a> {
@@ -82,14 +80,31 @@ pub(crate) fn records<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     let best = searched.and_then(|known| known.records.first());
     let caveat = best
         .is_some_and(|record| !is_exact(record, filter))
-        .then(|| format!("No record has exactly \"{filter}\"."));
+        .then(|| format!("No record has exactly {}.", scope.notation.quoted(filter)));
+    Listing {
+        caveat,
+        ..these_records(scope, known)
+    }
+}
 
-    let (title, rows, total) = match known {
+/// Without any, these are the ids in a snapshot.
+pub(crate) fn these_records<'a>(
+    scope: &TableScope<'a>,
+    known: Option<KnownRecords<'a>>,
+) -> Listing<'a> {
+    let (title, rows, total): (_, Vec<_>, _) = match known {
         Some(known) => {
             let rows = known.records.iter().map(|record| record_row(scope, record));
             ("RECORDS", rows.collect(), Some(known.coverage))
         }
         None => ("LATEST IDS", stored_ids(scope), None),
+    };
+
+    // A phone shows only the first columns, and an id says more than its client.
+    let has_id = |row: &Row<'_>| row.find(MESSAGE_ID).is_some();
+    let [first, later] = match rows.iter().all(has_id) {
+        true => [MESSAGE_ID, CLIENT],
+        false => [CLIENT, MESSAGE_ID],
     };
     Listing {
         title: format!("{title} of messages over their limit"),
@@ -121,7 +136,9 @@ pub(crate) fn records<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             (RULE, 5),
             (RESULT, 6),
         ],
-        caveat,
+        paged: vec![
+            first, SIZE, LIMIT, TIME, later, VHOST, ADDRESS, RULE, RESULT,
+        ],
         total,
         rows,
         ..Listing::default()
@@ -130,34 +147,41 @@ pub(crate) fn records<'a>(scope: &TableScope<'a>) -> Listing<'a> {
 
 fn record_row<'a>(scope: &TableScope<'a>, record: &'a Record) -> Row<'a> {
     let (context, message) = (&record.context, &record.message);
-    let names = [&context.user, &context.client].into_iter().flatten();
-    let mut names = Vec::from_iter(names.map(String::as_str).filter(|name| !name.is_empty()));
-    names.dedup();
-    let name = match &names[..] {
-        [] => context.peer.ip().to_string(),
-        names => scope.separated(&names.join(" "), context.user.as_deref()),
-    };
+    let notation = scope.notation;
+    let name = scope.link(record.into());
 
-    let time = to_the_second(record.timestamp);
+    let time = moment(record.timestamp);
     // The month, the day and the time of day leave more room for the ids.
-    let short_time = time.get(5..19).unwrap_or(&time).replace('T', " ");
+    let short_time = time.to_string().get(5..19).map(|it| it.replace('T', " "));
+    let size = match message.size {
+        Some(size) => notation.size(size, context.limit.unwrap_or(0)),
+        None => notation.none().into(),
+    };
     let mut cells = vec![
-        (WHO, name.clone()),
-        (CLIENT, name),
-        (TIME, time),
-        (UTC, short_time),
-        (SIZE, size(record)),
-        (LIMIT, context.limit.map_or("-".into(), scope.limit)),
-        (COUNT, count(record.messages)),
-        (RULE, context.rule.clone()),
-        (RESULT, outcome(record)),
+        cell(WHO, name.clone()),
+        cell(CLIENT, name),
+        cell(TIME, time).by(seconds_of(record.timestamp)),
+        cell(UTC, short_time),
+        cell(SIZE, notation.bound(message.size_is_lower_bound) + size).by(message.size),
+        match context.limit {
+            Some(limit) => scope.limit(limit),
+            None => cell(LIMIT, notation.none()).by(None),
+        },
+        cell(COUNT, notation.count(record.messages)),
+        rule_cell(&context.rule),
     ];
-    cells.extend(present([
-        (MESSAGE_ID, &message.message_id),
-        (CORRELATION_ID, &message.correlation_id),
-        (VHOST, &context.vhost),
-        (ADDRESS, &message.address),
-    ]));
+    let address = message.address.as_ref();
+    cells.extend(address.map(|it| cell(ADDRESS, RowKind::Address.link(it))));
+    cells.extend(present([(VHOST, &context.vhost)]));
+    if notation.is_page() {
+        cells.extend(folded_cells(scope, record));
+    } else {
+        cells.push(cell(RESULT, outcome(record)));
+        cells.extend(present([
+            (MESSAGE_ID, &message.message_id),
+            (CORRELATION_ID, &message.correlation_id),
+        ]));
+    }
 
     let tone = match is_forwarded(record) {
         true => Tone::Warning,
@@ -167,10 +191,35 @@ fn record_row<'a>(scope: &TableScope<'a>, record: &'a Record) -> Row<'a> {
     Row::new(key, Subject::Record(record), tone, cells)
 }
 
-fn size(record: &Record) -> String {
-    let message = &record.message;
-    let size = message.size.map_or("-".into(), bytes);
-    format!("{}{size}", bound(message.size_is_lower_bound))
+/// The page has both ids in one cell, and the count and all further fields with the result.
+fn folded_cells(scope: &TableScope<'_>, record: &Record) -> Vec<Cell> {
+    let further = fields(record).filter(|(name, _)| !IN_COLUMNS.contains(&&**name));
+    let lines = further.map(|(name, value)| quiet(name.replace('_', " ") + ": ") + value);
+    let count = record.messages > 1;
+    let count = count.then(|| format!("{} × ", scope.notation.count(record.messages)));
+    let result = Run::Fold {
+        text: Text::of(count) + outcome(record),
+        lines: lines.collect(),
+    };
+
+    let (id, other) = (&record.message.message_id, &record.message.correlation_id);
+    let other = other.as_ref().filter(|_| other != id);
+    let other = quiet(other.map(|other| format!("correlation id {other}")));
+    let ids = Text::of(id.as_ref()) + other.marked(Emphasis::Line);
+    let mut cells = vec![cell(RESULT, result)];
+    cells.extend((!ids.is_empty()).then(|| cell(MESSAGE_ID, ids)));
+    cells
+}
+
+/// All fields of a record, with their names in the log.
+pub(crate) fn fields(record: &Record) -> impl Iterator<Item = (String, String)> {
+    let Ok(Value::Object(fields)) = serde_json::to_value(record) else {
+        unreachable!("a record is an object");
+    };
+    fields.into_iter().map(|(name, value)| match value {
+        Value::String(text) => (name, text),
+        other => (name, other.to_string()),
+    })
 }
 
 pub(crate) fn outcome(record: &Record) -> String {
@@ -200,14 +249,14 @@ fn stored_ids<'a>(scope: &TableScope<'a>) -> Vec<Row<'a>> {
                 (MESSAGE_ID, &ids.message_id),
                 (CORRELATION_ID, &ids.correlation_id),
             ];
-            let terms = Vec::from_iter(present(own).map(|(_, id)| format!("text:{id}")));
+            let terms = Vec::from_iter(present(own).map(|id| format!("text:{}", id.text)));
             let quality = scope.filter.compare(&entry.found_by, &terms);
 
             let mut cells = vec![
-                (WHO, scope.name(client)),
-                (CLIENT, scope.name(client)),
-                (SIZE, bytes(ids.size)),
-                (ADDRESS, entry.message.address.clone()),
+                cell(WHO, scope.name(client)),
+                cell(CLIENT, scope.name(client)),
+                cell(SIZE, bytes(ids.size)),
+                cell(ADDRESS, &entry.message.address),
             ];
             cells
                 .extend(present(own).chain(present([(VHOST, &client.vhost), (NODE, &entry.node)])));
@@ -219,9 +268,14 @@ fn stored_ids<'a>(scope: &TableScope<'a>) -> Vec<Row<'a>> {
     rows.into_iter().map(|(_, row)| row).collect()
 }
 
-fn present<const N: usize>(
-    cells: [(Heading, &Option<String>); N],
-) -> impl Iterator<Item = (Heading, String)> {
+fn present<const N: usize>(cells: [(Heading, &Option<String>); N]) -> impl Iterator<Item = Cell> {
     let cells = cells.into_iter();
-    cells.filter_map(|(heading, text)| Some((heading, text.clone()?)))
+    cells.filter_map(|(heading, text)| Some(cell(heading, text.as_ref()?)))
 }
+
+/// The fields of a record that the page shows in its columns.
+#[rustfmt::skip]
+const IN_COLUMNS: [&str; 13] = [
+    "timestamp", "messages", "reason", "vhost", "user", "client", "limit", "rule", "address", "message_id",
+    "correlation_id", "size", "size_is_lower_bound",
+];

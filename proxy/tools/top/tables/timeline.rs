@@ -4,13 +4,11 @@ use std::cmp::Reverse;
 
 use policy::Direction;
 
-use super::{
-    Listing, Row, Subject, TableScope, Tone, UNAVAILABLE, bound, byte_rate, message_rate,
-    time_of_day,
-};
+use super::{Listing, Row, Subject, TableScope, Tone, UNAVAILABLE, cell};
 use crate::tools::report::marks::NO_USER;
 use crate::tools::report::timeline::{BusyLists, BusyReport, SlotReport};
-use crate::tools::shared::text::count;
+use crate::tools::shared::rich::{RowKind, Text};
+use crate::tools::shared::text::{count, time_of_day};
 use crate::tools::top::headings::*;
 use crate::tools::top::query::Measure;
 
@@ -35,17 +33,23 @@ pub(crate) fn slots<'a>(scope: &TableScope<'a>) -> Listing<'a> {
         let forwarded = slot.forwarded(query.direction);
         let most = |measure| leader(scope, lists, &users, &clients, measure).unwrap_or_default();
         let mut cells = vec![
-            (AGO, ago(slot)),
-            (UTC, time_of_day(slot.began_at)),
-            (BYTE_RATE, byte_rate(slot.rate(forwarded.bytes))),
-            (MESSAGE_RATE, message_rate(slot.rate(forwarded.messages))),
-            (OVER, count(total.refused)),
-            (MOST_BYTES, most(Measure::Bytes)),
-            (MOST_MESSAGES, most(Measure::Messages)),
+            cell(AGO, ago(slot)),
+            cell(UTC, time_of_day(slot.began_at)),
+            cell(
+                BYTE_RATE,
+                scope.notation.byte_rate(slot.rate(forwarded.bytes)),
+            ),
+            cell(
+                MESSAGE_RATE,
+                scope.notation.message_rate(slot.rate(forwarded.messages)),
+            ),
+            cell(OVER, count(total.refused)),
+            cell(MOST_BYTES, most(Measure::Bytes)),
+            cell(MOST_MESSAGES, most(Measure::Messages)),
         ];
         if has_unknown {
-            let share = unattributed(slot, query.direction, query.measure());
-            cells.push((UNATTRIBUTED, share));
+            let share = unattributed(scope, slot, query.direction, query.measure());
+            cells.push(cell(UNATTRIBUTED, share));
         }
 
         let is_kept = scope.filter.is_empty() || !users.is_empty() || !clients.is_empty();
@@ -93,10 +97,8 @@ pub(crate) fn slots<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             (MOST_BYTES, most_bytes),
             (MOST_MESSAGES, most_messages),
         ],
-        sorted_by: None,
-        caveat: None,
-        total: None,
         rows: rows.collect(),
+        ..Listing::default()
     }
 }
 
@@ -114,17 +116,25 @@ pub(crate) fn busiest<'a>(scope: &TableScope<'a>, slot: &SlotReport) -> Vec<List
         } else {
             lists.unattributed
         };
-        let bound = bound(unknown.messages > 0);
+        let notation = scope.notation;
+        let bound = || notation.bound(unknown.messages > 0);
 
-        let rows = busy.iter().take(RANKED).map(|party| {
-            let bytes = format!("{bound}{}", byte_rate(slot.rate(party.bytes)));
-            let messages = format!("{bound}{}", message_rate(slot.rate(party.messages)));
+        let rows = busy.iter().take(RANKED).map(|&party| {
+            let bytes = bound() + notation.byte_rate(slot.rate(party.bytes));
+            let messages = match notation.message_rate(slot.rate(party.messages)) {
+                few if few == "<0.1" && unknown.messages > 0 => Text::of(">0"),
+                rate => bound() + rate,
+            };
+            let name = match heading {
+                USER => RowKind::User.link(&party.name),
+                _ => scope.link(party.into()),
+            };
             let mut cells = vec![
-                (heading, scope.separated(&party.name, party.user.as_deref())),
-                (BYTE_RATE, bytes),
-                (MESSAGE_RATE, messages.replace("≥<0.1", ">0")),
+                cell(heading, name),
+                cell(BYTE_RATE, bytes),
+                cell(MESSAGE_RATE, messages),
             ];
-            cells.extend(party.peer.map(|peer| (FROM, peer.to_string())));
+            cells.extend(party.peer.map(|peer| cell(FROM, peer.to_string())));
             Row::new(&party.name, Subject::Cells, Tone::Plain, cells)
         });
 
@@ -176,15 +186,29 @@ pub(crate) fn leader(
     let name = scope.separated(&leader.name, leader.user.as_deref());
     Some(match measure.of(unknown) > load(leader) {
         true => format!("{name} (?)"),
-        false => name,
+        false => name.to_string(),
     })
 }
 
-/// The share of a slot whose clients are unknown, rounded up.
-pub(crate) fn unattributed(slot: &SlotReport, direction: Direction, measure: Measure) -> String {
-    let unknown = u128::from(measure.of(slot.way(direction).1.unattributed));
-    let all = measure.of(slot.forwarded(direction)).max(1);
-    format!("{}%", (unknown * 100).div_ceil(all.into()))
+/// The share of a slot whose clients are unknown.
+pub(crate) fn unattributed(
+    scope: &TableScope<'_>,
+    slot: &SlotReport,
+    direction: Direction,
+    measure: Measure,
+) -> String {
+    let (_, lists) = slot.way(direction);
+    share(
+        scope,
+        measure.of(lists.unattributed),
+        measure.of(lists.forwarded),
+    )
+}
+
+/// Rounded up.
+pub(crate) fn share(scope: &TableScope<'_>, part: u64, all: u64) -> String {
+    let percent = (u128::from(part) * 100).div_ceil(all.max(1).into());
+    scope.notation.percent(percent as u64)
 }
 
 /// The time since a slot began. Whole hours would not tell the slots of a day apart.

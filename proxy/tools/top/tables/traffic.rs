@@ -1,20 +1,21 @@
-//! The tables of users, clients and addresses.
+//! The tables of users and clients.
 
 use std::cmp::Reverse;
 
 use policy::Direction;
 
-use super::{
-    Listing, Row, Subject, TableScope, Tone, bound, byte_rate, dated, listed, message_rate, share,
-};
+use super::addresses::addresses;
+use super::peak::Peak;
+use super::{Listing, Row, Subject, TableScope, Tone, cell, rule_cell};
 use crate::services::traffic::Count;
-use crate::settings::cli::counted;
+use crate::tools::report::GroupReport;
+use crate::tools::report::busiest::ClientShare;
 use crate::tools::report::wanted::Match;
-use crate::tools::report::{AddressReport, GroupReport};
-use crate::tools::shared::text::{Heading, bytes, count};
+use crate::tools::shared::rich::{RowKind, Text};
+use crate::tools::shared::text::Heading;
 use crate::tools::top::filter::TrafficTable;
 use crate::tools::top::headings::*;
-use crate::tools::top::query::{Measure, Sort, Span};
+use crate::tools::top::query::{Sort, Span};
 
 pub(crate) fn users<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     groups(scope, USER, &scope.filter.groups(&scope.report.by_user))
@@ -24,7 +25,12 @@ pub(crate) fn clients<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     groups(scope, CLIENT, &scope.filter.groups(&scope.report.by_client))
 }
 
-fn groups<'a>(scope: &TableScope<'a>, heading: Heading, groups: &[&'a GroupReport]) -> Listing<'a> {
+/// These rows of users or of clients.
+pub(crate) fn groups<'a>(
+    scope: &TableScope<'a>,
+    heading: Heading,
+    groups: &[&'a GroupReport],
+) -> Listing<'a> {
     let query = scope.query;
     let sort = match query.sort {
         Sort::Now(measure) if scope.report.now.is_none() => {
@@ -34,8 +40,11 @@ fn groups<'a>(scope: &TableScope<'a>, heading: Heading, groups: &[&'a GroupRepor
     };
     let matches = Vec::from_iter(groups.iter().map(|row| scope.filter.own_match(row)));
     let rows = groups.iter().map(|row| group(scope, heading, row, sort));
-    let mut rows = Vec::from_iter(matches.iter().zip(rows));
-    rows.sort_by_key(|(quality, (order, _))| Reverse((**quality == Match::Exact, *order)));
+    let mut rows = Vec::from_iter(rows);
+    for (quality, (_, row)) in matches.iter().zip(&mut rows) {
+        row.is_exact = *quality == Match::Exact;
+    }
+    rows.sort_by_key(|(order, row)| Reverse((row.is_exact, *order)));
     let table = match heading {
         USER => TrafficTable::Users,
         _ => TrafficTable::Clients,
@@ -56,7 +65,7 @@ fn groups<'a>(scope: &TableScope<'a>, heading: Heading, groups: &[&'a GroupRepor
         Sort::Messages => (MESSAGES, "messages".to_owned()),
         Sort::PerSecond => (PER_SECOND, "messages a second".to_owned()),
         Sort::OverLimit => (OVER, "messages over their limit".to_owned()),
-        Sort::Logins => (LOGINS, format!("logins {}", scope.within_hour())),
+        Sort::Logins => (LOGINS, format!("logins {}", scope.within(Span::Hour))),
         Sort::Connections => (CONNECTIONS, "open connections".to_owned()),
         Sort::Largest => (LARGEST, "largest message".to_owned()),
         Sort::Share => (SHARE, format!("share of the limit for messages {verb}")),
@@ -75,6 +84,17 @@ fn groups<'a>(scope: &TableScope<'a>, heading: Heading, groups: &[&'a GroupRepor
         printed.extend([PROTOCOL, CONNECTIONS, LOGINS]);
     }
 
+    // The overview sorts by the current rates, and has fewer columns.
+    let mut paged = match sort {
+        Sort::Now(_) => vec![heading, NOW, MESSAGES_NOW, volume],
+        _ => vec![heading, volume, MESSAGES, NOW, MESSAGES_NOW, PER_SECOND],
+    };
+    paged.extend([LARGEST, SHARE, refused(scope), VHOST, FROM]);
+    if !matches!(sort, Sort::Now(_)) {
+        paged.extend((heading == CLIENT).then_some(PROTOCOL));
+        paged.extend([CONNECTIONS, LOGINS]);
+    }
+
     Listing {
         title: format!(
             "{}S by {order}{sums} {}",
@@ -82,6 +102,7 @@ fn groups<'a>(scope: &TableScope<'a>, heading: Heading, groups: &[&'a GroupRepor
             scope.covered(query.span)
         ),
         printed,
+        paged,
         caveat: without_own_row(scope, table, &matches),
         total: total(scope, table, groups).filter(|_| counts_only_matches),
         shown: vec![
@@ -104,12 +125,17 @@ fn groups<'a>(scope: &TableScope<'a>, heading: Heading, groups: &[&'a GroupRepor
             (RULE, 10),
         ],
         sorted_by: Some(sorted_by),
-        rows: rows.into_iter().map(|(_, (_, row))| row).collect(),
+        rows: rows.into_iter().map(|(_, row)| row).collect(),
     }
 }
 
+/// The page's column for the messages over their limit. It counts only real refusals, except in a dry run.
+fn refused(scope: &TableScope<'_>) -> Heading {
+    if scope.report.dry_run { OVER } else { REFUSED }
+}
+
 /// Says that the kept rows of a table, which match so well, are not what was searched for.
-fn without_own_row(
+pub(super) fn without_own_row(
     scope: &TableScope<'_>,
     table: TrafficTable,
     matches: &[Match],
@@ -124,18 +150,18 @@ fn without_own_row(
         TrafficTable::Users | TrafficTable::Clients => "",
     };
     Some(format!(
-        "\"{}\" has no row among the {}{why}. {ONLY_SIMILAR}",
-        scope.query.filter.trim(),
+        "{} has no row among the {}{why}. These rows are only similar or related.",
+        scope.notation.quoted(scope.query.filter.trim()),
         table.name()
     ))
 }
 
-fn is_full(scope: &TableScope<'_>, table: TrafficTable) -> bool {
+pub(crate) fn is_full(scope: &TableScope<'_>, table: TrafficTable) -> bool {
     let mut full = scope.report.full_tables.iter();
     full.any(|name| name == table.name())
 }
 
-fn total(scope: &TableScope<'_>, table: TrafficTable, groups: &[&GroupReport]) -> Option<String> {
+fn total(scope: &TableScope<'_>, table: TrafficTable, groups: &[&GroupReport]) -> Option<Text> {
     if scope.filter.is_empty() || groups.is_empty() {
         return None;
     }
@@ -146,14 +172,20 @@ fn total(scope: &TableScope<'_>, table: TrafficTable, groups: &[&GroupReport]) -
         .map(|group| *query.span.of(&group.way(query.direction).traffic.latest));
     let sums = counts.fold(Count::default(), Count::plus);
     let is_partial = |group: &&GroupReport| *query.span.of(&group.is_lower_bound);
-    let bound = bound(is_full(scope, table) || groups.iter().any(is_partial));
-    Some(format!(
-        "Total of these rows: {bound}{} {} in {bound}{}, {bound}{} over the limit.",
-        bytes(sums.bytes),
-        query.verb(),
-        counted(sums.messages as usize, "message"),
-        count(sums.refused)
-    ))
+    let notation = scope.notation;
+    let bound = notation.bound(is_full(scope, table) || groups.iter().any(is_partial));
+    let volume = format!("{} {} in ", notation.bytes(sums.bytes), query.verb());
+    let messages = format!("{}, ", notation.counted(sums.messages, "message"));
+    let over = format!("{} over the limit", notation.count(sums.refused));
+    let figures = [volume, messages, over].into_iter();
+    let start = Text::of("Total of these rows: ");
+    let total = figures.fold(start, |text, figure| text + bound.clone() + figure);
+
+    // A terminal has the period in its title, and no room for more.
+    let rates = groups.iter().filter_map(|it| it.way(query.direction).now);
+    let rate = notation.byte_rate(rates.map(|now| now.bytes_per_second).sum());
+    let more = Text::of(" ") + scope.within(query.span) + format!(". Their rate is now {rate}");
+    Some(total + notation.is_page().then_some(more) + ".")
 }
 
 /// A row, after the figures by which it is sorted.
@@ -167,9 +199,15 @@ fn group<'a>(
     let way = group.way(scope.query.direction);
     let [sent, received, own] =
         [&group.sent, &group.received, way].map(|way| span.of(&way.traffic.latest));
-    let messages = sent.messages + received.messages;
-    // Refused deliveries must not look like 0 in a view of sent messages.
-    let over_limit = sent.refused + received.refused;
+    let denied = *span.of(&way.denied.unwrap_or_default());
+    // Refused deliveries must not look like 0 in a terminal's view of sent messages. The page counts one direction.
+    let [messages, over_limit] = scope.notation.pick(
+        [
+            sent.messages + received.messages,
+            sent.refused + received.refused,
+        ],
+        [own.messages, own.refused],
+    );
     let per_second = way.peak_messages_per_second.map(|peaks| *span.of(&peaks));
     let is_earlier = *span.of(&way.largest_is_earlier);
     let percent = way.limit_percent.filter(|_| !is_earlier);
@@ -191,33 +229,51 @@ fn group<'a>(
         Sort::Share => percent.unwrap_or(0),
     };
 
-    let largest = dated(way.largest, way.largest_age_seconds);
-
-    let marked = |figure: String| format!("{}{figure}", bound(*span.of(&group.is_lower_bound)));
-    let logins = group
-        .logins
-        .map(|logins| format!("{}{}", bound(group.logins_is_lower_bound), count(logins)));
-    let peak = per_second.map_or("-".into(), |most| marked(count(most)));
+    let notation = scope.notation;
+    let is_bound = *span.of(&group.is_lower_bound);
+    let marked = |heading, figure: u64, text: Text| {
+        cell(heading, notation.bound(is_bound) + text).by(figure)
+    };
+    let peak = Peak {
+        size: way.largest,
+        age_seconds: way.largest_age_seconds,
+        limit: way.traffic.limit,
+        percent,
+        standing: way.standing,
+    };
+    let kind = match heading {
+        USER => RowKind::User,
+        _ => RowKind::Client,
+    };
     let mut cells = vec![
-        (heading, scope.row_name(group)),
-        (PROTOCOL, group.protocol.clone()),
-        (CONNECTIONS, group.connections.map_or("-".into(), count)),
-        (LOGINS, logins.unwrap_or("-".into())),
-        (FROM, group.from.clone()),
-        (LARGEST, marked(largest)),
-        (LIMIT, (scope.limit)(way.traffic.limit)),
-        (SHARE, share(percent)),
-        (RULE, way.traffic.rule.to_string()),
-        (OVER, marked(count(over_limit))),
-        (MESSAGES, marked(count(messages))),
-        (PER_SECOND, peak),
-        (SENT, marked(bytes(sent.bytes))),
-        (RECEIVED, marked(bytes(received.bytes))),
+        cell(heading, scope.row_name(kind, group)),
+        cell(PROTOCOL, &group.protocol),
+        scope.optional(CONNECTIONS, group.connections, false),
+        scope.optional(LOGINS, group.logins, group.logins_is_lower_bound),
+        cell(FROM, &group.from),
+        marked(LARGEST, way.largest, peak.largest(notation)),
+        scope.limit(way.traffic.limit),
+        peak.share(notation, Text::default()),
+        rule_cell(&way.traffic.rule),
+        marked(OVER, over_limit, notation.over(over_limit)),
+        marked(MESSAGES, messages, notation.count(messages).into()),
+        scope.optional(PER_SECOND, per_second, is_bound),
+        marked(SENT, sent.bytes, notation.bytes(sent.bytes).into()),
+        marked(
+            RECEIVED,
+            received.bytes,
+            notation.bytes(received.bytes).into(),
+        ),
     ];
+    if notation.is_page() {
+        let refused = notation.over(denied.messages);
+        cells.push(marked(REFUSED, denied.messages, refused));
+    }
 
     if let Some(now) = way.now {
-        cells.push((NOW, byte_rate(now.bytes_per_second)));
-        cells.push((MESSAGES_NOW, message_rate(now.messages_per_second)));
+        let (bytes, messages) = (now.bytes_per_second, now.messages_per_second);
+        cells.push(cell(NOW, notation.byte_rate(bytes)).by_rate(bytes));
+        cells.push(cell(MESSAGES_NOW, notation.message_rate(messages)).by_rate(messages));
     }
     cells.extend(scope.vhosts(&group.vhosts));
 
@@ -235,11 +291,26 @@ fn group<'a>(
 
     // Among idle rows, the one that has loaded the broker most comes first.
     let measure = scope.query.measure();
-    let denied = *span.of(&way.denied.unwrap_or_default());
     let forwarded = measure
         .pick(own.bytes, own.messages)
         .saturating_sub(measure.of(denied));
     ([order, forwarded], row)
+}
+
+/// The percentage, the name and the connections of a client with a large share of the current rate. None unless the filter
+/// keeps it.
+pub(crate) fn busiest_now(
+    scope: &TableScope<'_>,
+    share: ClientShare,
+) -> Option<(u64, Text, String)> {
+    let row = scope.report.by_client.get(share.index)?;
+    // The connections of a user that have no client id share one row.
+    let several = row
+        .connections
+        .filter(|count| *count > 1 && row.client.is_none());
+    let several = several.map_or_else(String::new, |count| format!(" ({count} connections)"));
+    let parts = (share.percent, scope.row_name(RowKind::Client, row), several);
+    scope.filter.keeps(&row.found_by).then_some(parts)
 }
 
 /// The table that answers the filter best, for the first screen. An address has its senders there.
@@ -254,112 +325,7 @@ pub(crate) fn best<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             *column = (SENDERS, 1);
         }
     }
+    listing.paged.retain(|it| ![USERS, RULE].contains(it));
+    listing.paged.insert(1, SENDERS);
     listing
-}
-
-pub(crate) fn addresses<'a>(scope: &TableScope<'a>, sort: Sort) -> Listing<'a> {
-    let has_estimates = scope
-        .report
-        .by_address
-        .iter()
-        .any(|entry| entry.load.is_some());
-    let (sorted_by, title, order) = address_order(scope, sort, has_estimates);
-    let quality = |entry: &AddressReport| scope.filter.address_match(entry);
-    let mut kept = scope.filter.addresses(&scope.report.by_address);
-    kept.sort_by_cached_key(|entry| Reverse((quality(entry) == Match::Exact, order(entry))));
-    let matches = Vec::from_iter(kept.iter().map(|entry| quality(entry)));
-
-    let rows = kept.into_iter().map(|entry| {
-        let sampled = bound(entry.largest_is_lower_bound);
-        let percent = entry
-            .limit_percent
-            .map(|percent| format!("{sampled}{percent}%"));
-        let senders = Vec::from_iter(entry.senders.iter().map(|client| scope.name(client)));
-        let largest = dated(entry.largest, entry.largest_age_seconds);
-        let mut cells = vec![
-            (ADDRESS, entry.address.clone()),
-            (USERS, listed(&entry.users)),
-            (SENDERS, senders.join(", ")),
-            (LARGEST, format!("{sampled}{largest}")),
-            (LIMIT, (scope.limit)(entry.limit)),
-            (SHARE, percent.unwrap_or("-".into())),
-            (RULE, entry.rule.to_string()),
-            (
-                OVER,
-                bound(entry.is_lower_bound).to_owned() + &count(entry.over_limit),
-            ),
-        ];
-        if has_estimates {
-            let [messages, bytes] = match entry.load {
-                None => ["-"; 2].map(str::to_owned),
-                // Scripts read the numbers.
-                Some(_) if entry.is_quiet && !scope.is_printed => ["<1%"; 2].map(str::to_owned),
-                Some(load) => [count(load.messages), bytes(load.bytes)],
-            };
-            cells.extend([(ESTIMATED_MESSAGES, messages), (ESTIMATED_BYTES, bytes)]);
-        }
-        cells.extend(scope.vhosts(&entry.vhosts));
-
-        let tone = Tone::of(entry.over_limit);
-        Row::new(&entry.address, Subject::Address(entry), tone, cells)
-    });
-
-    Listing {
-        title: format!("ADDRESSES by {title}"),
-        printed: vec![
-            LARGEST,
-            LIMIT,
-            OVER,
-            VHOST,
-            ADDRESS,
-            USERS,
-            ESTIMATED_MESSAGES,
-            ESTIMATED_BYTES,
-        ],
-        shown: vec![
-            (ADDRESS, 0),
-            (USERS, 3),
-            (VHOST, 4),
-            (ESTIMATED_MESSAGES, 2),
-            (ESTIMATED_BYTES, 3),
-            (LARGEST, 1),
-            (LIMIT, 2),
-            (SHARE, 5),
-            (OVER, 2),
-            (RULE, 6),
-        ],
-        sorted_by: Some(sorted_by),
-        caveat: without_own_row(scope, TrafficTable::Addresses, &matches),
-        total: None,
-        rows: rows.collect(),
-    }
-}
-
-/// The column by which addresses are sorted, its words in the title, and its figure.
-fn address_order(
-    scope: &TableScope<'_>,
-    sort: Sort,
-    has_estimates: bool,
-) -> (Heading, String, fn(&AddressReport) -> u64) {
-    let estimated = |noun| format!("estimated {noun}, {}", scope.covered(Span::Hour));
-    let entirely = |order| format!("{order}, {}", scope.covered_entirely());
-    match sort {
-        Sort::Now(Measure::Bytes) | Sort::Bytes if has_estimates => {
-            (ESTIMATED_BYTES, estimated("bytes"), |entry| {
-                entry.load.map_or(0, |load| load.bytes)
-            })
-        }
-        Sort::Now(Measure::Messages) | Sort::Messages | Sort::PerSecond if has_estimates => {
-            (ESTIMATED_MESSAGES, estimated("messages"), |entry| {
-                entry.load.map_or(0, |load| load.messages)
-            })
-        }
-        Sort::OverLimit => (OVER, entirely("messages over their limit"), |entry| {
-            entry.over_limit
-        }),
-        Sort::Share => (SHARE, entirely("share of the limit"), |entry| {
-            entry.limit_percent.unwrap_or(0)
-        }),
-        _ => (LARGEST, entirely("largest message"), |entry| entry.largest),
-    }
 }
