@@ -8,6 +8,7 @@
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -100,10 +101,9 @@ fn count(name: &str, title: &str, case: Case) -> f64 {
         Case::Connection | Case::LoggedConnection => [500, 1_500],
     };
     let run = |repetitions| {
-        let folder = std::env::var("PROFILES");
-        let profile = folder.map_or("/dev/null".into(), |folder| {
-            format!("{folder}/{name}.{title}.{repetitions}")
-        });
+        let temporary = tempfile::tempdir().unwrap();
+        let folder = std::env::var_os("PROFILES").map_or(temporary.path().into(), PathBuf::from);
+        let profile = folder.join(format!("{name}.{title}.{repetitions}"));
         let mut runs = std::iter::repeat_with(|| run(name, case, repetitions, &profile));
         let quick = runs.by_ref().take(MAX_RUNS - 1).find(|run| !run.is_held_up);
         quick.or_else(|| runs.next()).unwrap().instructions
@@ -111,7 +111,7 @@ fn count(name: &str, title: &str, case: Case) -> f64 {
     (run(more) - run(fewer)) / f64::from(more - fewer)
 }
 
-fn run(name: &str, case: Case, repetitions: u32, profile: &str) -> Run {
+fn run(name: &str, case: Case, repetitions: u32, profile: &Path) -> Run {
     // The proxy inherits it, and cannot raise it under valgrind.
     raise_descriptor_limit();
     let log = tempfile::NamedTempFile::new().unwrap();
@@ -123,10 +123,9 @@ fn run(name: &str, case: Case, repetitions: u32, profile: &str) -> Run {
             let mut valgrind = Command::new("valgrind");
             valgrind.args([
                 "--tool=callgrind",
-                // This work goes by the clock, so a slow run would charge each repetition with more of it.
-                "--toggle-collect=*Traffic::begin_second",
+                &format!("--toggle-collect=<*{BY_THE_CLOCK}::<*>"),
                 "--collect-atstart=yes",
-                &format!("--callgrind-out-file={profile}"),
+                &format!("--callgrind-out-file={}", profile.display()),
             ]);
             valgrind.arg(format!("--log-file={}", log.path().display()));
             valgrind.arg(proxy.get_program()).stderr(Stdio::null());
@@ -177,6 +176,11 @@ fn run(name: &str, case: Case, repetitions: u32, profile: &str) -> Run {
         }
         proxy.stop();
     }
+
+    // A compiler may change how it writes names, and callgrind ignores a pattern that matches nothing.
+    let profile = std::fs::read_to_string(profile).unwrap();
+    let is_counted = |line: &&str| line.contains("Traffic") && line.contains("::begin_second");
+    assert_eq!(profile.lines().find(is_counted), None, "renew BY_THE_CLOCK");
     Run {
         instructions: collected(&std::fs::read_to_string(log).unwrap()),
         is_held_up,
@@ -189,6 +193,8 @@ struct Run {
     is_held_up: bool,
 }
 
+/// This work goes by the clock, so a slow run would charge each repetition with more of it.
+const BY_THE_CLOCK: &str = "Traffic>::begin_second";
 /// On average. At this pace, the closer look adds less than 5 %.
 const MAX_ROUND_TRIP: Duration = Duration::from_millis(1);
 /// The last run counts, however slow it was.
