@@ -108,6 +108,13 @@ impl<Source: Copy + PartialEq, const MAX_RUNS: usize> OpenNumbers<Source, MAX_RU
     /// Records the answer to these messages. They need not all be open.
     pub(crate) fn finish(&mut self, numbers: RangeInclusive<u64>) {
         let (first, last) = numbers.into_inner();
+        // The usual answer leaves nothing open.
+        if self.oldest().is_some_and(|oldest| oldest >= first)
+            && self.runs.back().is_some_and(|newest| newest.last <= last)
+        {
+            return self.runs.clear();
+        }
+
         let mut at = self.runs.partition_point(|run| run.last < first);
         while let Some(run) = self.runs.get_mut(at).filter(|run| run.first <= last) {
             match (run.first < first, last < run.last) {
@@ -167,7 +174,10 @@ impl<Source: Copy + PartialEq, const MAX_RUNS: usize> OpenNumbers<Source, MAX_RU
                 .is_none_or(|before| before.last < run.first),
             "the runs ascend"
         );
-        self.runs.insert(at, run);
+        match at == self.runs.len() {
+            true => self.runs.push_back(run),
+            false => self.runs.insert(at, run),
+        }
         if self.runs.len() == MAX_RUNS
             && let Some(oldest) = self.runs.pop_front()
             && let Some(next) = self.runs.front_mut()

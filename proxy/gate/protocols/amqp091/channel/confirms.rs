@@ -131,7 +131,7 @@ impl Confirms {
         if at < self.earlier.len() && self.unconfirmed_of(&stretch).next().is_none() {
             self.earlier.remove(at);
         }
-        if ack.multiple {
+        if ack.multiple && at > 0 {
             self.earlier.drain(..at);
         }
 

@@ -77,6 +77,7 @@ impl Content {
         )
     }
 
+    #[inline]
     pub(crate) fn weight(&self) -> usize {
         match self {
             Self::Held { frame, .. } => frame.len(),
