@@ -97,6 +97,14 @@ pub(crate) fn bounded(text: &str) -> Cow<'_, str> {
     cut(text, LONGEST)
 }
 
+/// The [`bounded`] text. Most texts stay as they are, without a copy.
+pub(crate) fn into_bounded(text: String) -> String {
+    match bounded(&text) {
+        Cow::Borrowed(_) => text,
+        Cow::Owned(changed) => changed,
+    }
+}
+
 /// A hash of some names that is the same on every node. Snapshots contain these hashes, so the function must never
 /// change: it is FNV-1a.
 pub(crate) fn stable_hash(names: &[&str]) -> u64 {

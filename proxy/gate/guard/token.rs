@@ -74,7 +74,15 @@ pub(super) fn proves(password: &[u8], user: &str) -> bool {
 
 /// The position of the first signature of a token within a short text, such as a user name. A token is of no use
 /// without it.
+#[inline]
 pub fn find_signature(text: &str) -> Option<Range<usize>> {
+    // Most names have no dot, and a token has two.
+    text.bytes()
+        .any(|byte| byte == b'.')
+        .then(|| signature_in(text))?
+}
+
+fn signature_in(text: &str) -> Option<Range<usize>> {
     // A header is a JSON object, and any text may precede it. In Base64, `{` and a further character begin like this.
     let pairs = text.as_bytes().array_windows().enumerate();
     let mut starts = pairs.filter(|(_, pair)| matches!(pair, [b'e', b'y' | b'w']));

@@ -4,7 +4,7 @@
 //! end of the turn.
 
 use gate::{ControlExcess, Gate, Hints, NotAccepted, Refusal, RefusalReason, Retry, Side};
-use policy::{Direction, Mode, VerdictKind};
+use policy::{Direction, Mode, RuleLabel, VerdictKind};
 use tokio::time::Instant;
 
 use crate::services::Services;
@@ -40,7 +40,6 @@ impl Unlogged {
 
         match self {
             Self::OverLimit(refusal, hints) => {
-                services.metrics.rules.count(&refusal);
                 log_refusal(refusal, hints, 1, gate, services, fields)
             }
             Self::OverRate(refusal, hints, messages) => {
@@ -74,6 +73,26 @@ impl Unlogged {
                 &services.traffic,
                 fields,
             ),
+        }
+    }
+}
+
+/// Counts the oversized messages for their rules. Finding a rule's counter is costly, so consecutive ones share that.
+pub(super) fn count_for_rules(lines: &[Unlogged], services: &Services) {
+    fn oversized(line: &Unlogged) -> Option<&Refusal> {
+        match line {
+            Unlogged::OverLimit(refusal, _) => Some(refusal),
+            _ => None,
+        }
+    }
+
+    fn counter(line: &Unlogged) -> Option<(Direction, VerdictKind, &RuleLabel)> {
+        oversized(line).map(|it| (it.direction, it.verdict, &it.rule))
+    }
+
+    for run in lines.chunk_by(|one, other| counter(one) == counter(other)) {
+        if let Some(largest) = run.iter().filter_map(oversized).max_by_key(|it| it.size) {
+            services.metrics.rules.count(largest, run.len() as u64);
         }
     }
 }
@@ -169,3 +188,49 @@ fn log_refusal(
 const OVER_BURST: &str = "this message is larger than the burst, so it can never pass; write the rate with a longer period";
 /// The addresses between which a flood may alternate, and still be counted together.
 const MAX_ALTERNATING: usize = 16;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::services::telemetry::tests::lines::refusal;
+
+    #[test]
+    fn the_refusals_of_one_turn_count_for_their_own_direction_and_verdict() {
+        use {Direction::*, VerdictKind::*};
+        let kinds = [
+            (ToBroker, Denied),
+            (ToBroker, Denied),
+            (ToBroker, WouldDeny),
+            (ToClient, WouldDeny),
+            (ToBroker, Denied),
+        ];
+        let lines = kinds.map(|(direction, verdict)| {
+            let refusal = Refusal {
+                direction,
+                verdict,
+                ..refusal("t")
+            };
+            Unlogged::OverLimit(refusal, Hints::default())
+        });
+        let services = Services::unlimited();
+        count_for_rules(&lines, &services);
+
+        let metrics = services.render();
+        let counted = metrics
+            .lines()
+            .filter(|it| it.starts_with("sizegate_rule_oversize_total") && !it.ends_with(" 0"));
+        let counted = counted.map(|it| {
+            (
+                it.contains("send"),
+                it.contains("would"),
+                it.rsplit(' ').next().unwrap(),
+            )
+        });
+        let mut counted = Vec::from_iter(counted);
+        counted.sort_unstable();
+        assert_eq!(
+            counted,
+            [(false, true, "1"), (true, false, "3"), (true, true, "1")]
+        );
+    }
+}

@@ -299,6 +299,7 @@ impl ConnectionRecord {
     /// Writes the lines of a turn. Notices come last, because they are often the consequence of a refusal.
     #[cold]
     fn log_turn(&mut self, events: &[GateEvent], gate: &dyn Gate) {
+        messages::count_for_rules(&self.unlogged, &self.services);
         // Taking the lists also frees them, so that an idle connection keeps no memory.
         let lists = [&mut self.unlogged, &mut self.faults].map(std::mem::take);
         for message in lists.iter().flatten() {

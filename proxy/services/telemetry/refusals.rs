@@ -13,7 +13,7 @@
 
 use std::borrow::Cow;
 use std::collections::HashMap;
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash, Hasher};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
@@ -26,7 +26,7 @@ use tracing::warn;
 use super::records::{Record, RecordContext, RecordedMessage, Records, Timestamp};
 use crate::services::lock::lock;
 use crate::services::names::{
-    ClientKey, ConnectionFields, bounded, bounded_ids, names, without_signatures,
+    ClientKey, ConnectionFields, bounded_ids, into_bounded, names, without_signatures,
 };
 
 #[derive(Debug, Default)]
@@ -46,7 +46,7 @@ struct RefusalTable {
 }
 
 /// Refusals with the same key are counted together.
-#[derive(Debug, PartialEq, Eq, Hash)]
+#[derive(Debug, PartialEq, Eq)]
 struct RefusalKey {
     /// None for messages without an address, and for the shared entry of a client with many addresses.
     address: Option<String>,
@@ -55,6 +55,13 @@ struct RefusalKey {
     /// The outcome of a pre-settled message.
     outcome: Option<&'static str>,
     direction: Direction,
+}
+
+/// One address has few keys, and a rule's text would cost more to hash than all other work on this table.
+impl Hash for RefusalKey {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.address.hash(state);
+    }
 }
 
 /// The refusals since the last line.
@@ -152,11 +159,14 @@ impl RefusalLog {
         event: RefusalEvent,
     ) -> bool {
         let line = RefusalLine::new(fields, event);
-        if let Some(record) = line.record() {
+        if let Some(record) = line.record(&self.records) {
             self.records.add(record);
         }
 
-        let at_once = lock(&self.table).count_or_log(now, ClientKey::new(fields), line);
+        let [vhost, user, _, client, _] =
+            line.names.each_ref().map(|it| it.as_deref().map(Cow::from));
+        let client = ClientKey::of([vhost, user, client], line.peer.ip());
+        let at_once = lock(&self.table).count_or_log(now, client, line);
         // The lock has been released, because standard error may be slow.
         if let Some(line) = &at_once {
             line.write();
@@ -307,18 +317,35 @@ impl RefusalLine {
             peer: fields.peer,
             protocol: fields.protocol,
             names: names(fields).map(|name| name.map(Cow::into_owned)),
-            address: address.map(|address| bounded(&address).into_owned()),
+            address: address.map(into_bounded),
             messages,
             event,
         }
     }
 
-    fn record(&self) -> Option<Record> {
+    fn record(&self, earlier: &Records) -> Option<Record> {
         let RefusalEvent::Refused(refusal, remarks) = &self.event else {
             return None;
         };
+        let latest = earlier.latest_context();
+        let context = latest.filter(|it| self.has_context(refusal, remarks, it));
+        Some(Record {
+            timestamp: Timestamp(SystemTime::now()),
+            messages: self.messages,
+            context: context.unwrap_or_else(|| Arc::new(self.context(refusal, remarks))),
+            message: RecordedMessage {
+                address: self.address.clone(),
+                message_id: refusal.ids.message_id.clone(),
+                correlation_id: refusal.ids.correlation_id.clone(),
+                size: self.oversized().map(|it| it.size),
+                size_is_lower_bound: remarks.is_lower_bound,
+            },
+        })
+    }
+
+    fn context(&self, refusal: &Refusal, remarks: &RefusalRemarks) -> RecordContext {
         let [vhost, user, group, client, claimed_name] = self.names.clone();
-        let context = RecordContext {
+        RecordContext {
             connection: self.connection,
             peer: self.peer,
             protocol: self.protocol.map(str::to_owned),
@@ -335,19 +362,42 @@ impl RefusalLine {
             action: refusal.action.as_str().to_owned(),
             verdict: refusal.verdict.as_str().to_owned(),
             hint: remarks.hint.clone(),
-        };
-        Some(Record {
-            timestamp: Timestamp(SystemTime::now()),
-            messages: self.messages,
-            context: Arc::new(context),
-            message: RecordedMessage {
-                address: self.address.clone(),
-                message_id: refusal.ids.message_id.clone(),
-                correlation_id: refusal.ids.correlation_id.clone(),
-                size: self.oversized().map(|it| it.size),
-                size_is_lower_bound: remarks.is_lower_bound,
-            },
-        })
+        }
+    }
+
+    /// Whether [`Self::context`] would return this one. That function allocates each text.
+    fn has_context(
+        &self,
+        refusal: &Refusal,
+        remarks: &RefusalRemarks,
+        context: &RecordContext,
+    ) -> bool {
+        let RecordContext {
+            connection,
+            peer,
+            protocol,
+            vhost,
+            user,
+            group,
+            client,
+            claimed_name,
+            library,
+            direction,
+            reason,
+            limit,
+            rule,
+            action,
+            verdict,
+            hint,
+        } = context;
+        (*connection, *peer, protocol.as_deref()) == (self.connection, self.peer, self.protocol)
+            && [vhost, user, group, client, claimed_name] == self.names.each_ref()
+            && (library, hint) == (&remarks.library, &remarks.hint)
+            && (reason.as_deref(), *limit) == (self.reason(), self.oversized().map(|it| it.limit))
+            && *rule == *refusal.rule
+            && direction == refusal.direction.as_str()
+            && action == refusal.action.as_str()
+            && verdict == refusal.verdict.as_str()
     }
 
     fn key(&self) -> RefusalKey {

@@ -66,9 +66,9 @@ impl RuleMetrics {
         metrics
     }
 
-    /// Counts a message over its limit.
+    /// Counts so many messages over their limit, of which this one is the largest.
     #[cold]
-    pub(crate) fn count(&self, refusal: &Refusal) {
+    pub(crate) fn count(&self, refusal: &Refusal, messages: u64) {
         // The lock is held, so that a reload does not remove the series in between.
         let mut table = self.current_table();
         if refusal.verdict == VerdictKind::WouldDeny {
@@ -76,7 +76,10 @@ impl RuleMetrics {
         }
         let [label, direction] = table.key_of(&refusal.rule, refusal.direction);
         let labels = [&label, &direction, refusal.verdict.as_str()];
-        self.families.rule_oversize.with_label_values(&labels).inc();
+        self.families
+            .rule_oversize
+            .with_label_values(&labels)
+            .inc_by(messages);
     }
 
     /// Records the vhost of a message near its limit. If the table is full, the alert only names the rule.

@@ -4,7 +4,6 @@
 
 use std::cmp::Reverse;
 use std::sync::Arc;
-use std::time::UNIX_EPOCH;
 
 use policy::SelectorKind as Kind;
 use serde::{Deserialize, Serialize};
@@ -117,20 +116,13 @@ fn sender(account: &Account) -> String {
 }
 
 pub(crate) fn moment(time: Timestamp) -> Text {
-    let moment = seconds_of(time);
+    let moment = time.second();
     Run::Moment { moment }.into()
 }
 
 /// A time as in the log, without its fraction.
 pub(crate) fn to_the_second(time: Timestamp) -> String {
     moment(time).to_string()
-}
-
-/// The seconds since 1970.
-pub(crate) fn seconds_of(time: Timestamp) -> u64 {
-    time.0
-        .duration_since(UNIX_EPOCH)
-        .map_or(0, |it| it.as_secs())
 }
 
 /// The records in each report.

@@ -173,7 +173,7 @@ impl RecordList {
 }
 
 impl Timestamp {
-    pub(super) fn second(self) -> u64 {
+    pub(crate) fn second(self) -> u64 {
         self.0
             .duration_since(UNIX_EPOCH)
             .map_or(0, |it| it.as_secs())

@@ -8,15 +8,16 @@ mod format;
 mod tests;
 
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::{Arc, Mutex};
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 pub(crate) use self::format::{
     Account, Record, RecordContext, RecordList, RecordedMessage, Timestamp,
 };
 use self::format::{FORMAT, VERSION};
+use crate::services::hashed::HashedMap;
 use crate::services::lock::lock;
 
 #[derive(Debug)]
@@ -29,12 +30,14 @@ struct RecordTable {
     complete_since: Timestamp,
     /// The refusals so far. It orders the records, because the clock may be set back.
     refusals: u64,
+    /// The context of the latest record, with the keys of its account and its client. In a flood, the next one has it too.
+    latest: Option<(Arc<RecordContext>, [u64; 2])>,
 }
 
 /// Some piles of records, of which the highest loses first.
 #[derive(Debug, Default)]
 struct Shares<P> {
-    piles: HashMap<u64, P>,
+    piles: HashedMap<u64, P>,
     /// The [`Pile::rank`] and the key of each pile.
     ranks: BTreeSet<(Rank, u64)>,
     /// The sum of all piles.
@@ -75,6 +78,15 @@ impl Records {
         lock(&self.0).add(record);
     }
 
+    /// A record that shares this context costs less.
+    pub(super) fn latest_context(&self) -> Option<Arc<RecordContext>> {
+        let table = lock(&self.0);
+        table
+            .latest
+            .as_ref()
+            .map(|(context, _)| Arc::clone(context))
+    }
+
     /// A number that changes with each refusal; 0 before the first.
     pub(crate) fn revision(&self) -> u64 {
         lock(&self.0).refusals
@@ -113,13 +125,22 @@ impl RecordTable {
             hasher: RandomState::new(),
             complete_since,
             refusals: 0,
+            latest: None,
         }
     }
 
     fn add(&mut self, record: Record) {
         self.refusals += 1;
-        let account = self.hasher.hash_one(record.context.account());
-        let client = self.hasher.hash_one(&record.context.client);
+        let context = &record.context;
+        self.latest
+            .take_if(|(latest, _)| !Arc::ptr_eq(latest, context));
+        let &mut (_, [account, client]) = self.latest.get_or_insert_with(|| {
+            let account = self.hasher.hash_one(context.account());
+            (
+                Arc::clone(context),
+                [account, self.hasher.hash_one(&context.client)],
+            )
+        });
         self.accounts.change(account, |account| {
             let clients = &mut account.clients;
             clients.change(client, |client| client.add(self.refusals, record));
@@ -227,10 +248,14 @@ impl Pile for ClientRecords {
 
 impl ClientRecords {
     fn add(&mut self, number: u64, mut record: Record) {
-        let second = record.timestamp.second();
+        let start = UNIX_EPOCH + Duration::from_secs(record.timestamp.second());
+        let second = start..start + Duration::from_secs(1);
         let latest = self.records.iter_mut().rev().take(MAX_ALTERNATING);
-        for (_, earlier) in latest.take_while(|(_, it)| it.timestamp.second() == second) {
-            if earlier.message == record.message && earlier.context == record.context {
+        for (_, earlier) in latest.take_while(|(_, it)| second.contains(&it.timestamp.0)) {
+            // The size is the cheapest to compare.
+            let is_equal =
+                earlier.message.size == record.message.size && earlier.message == record.message;
+            if is_equal && earlier.context == record.context {
                 Arc::make_mut(earlier).messages = earlier.messages.saturating_add(record.messages);
                 return;
             }

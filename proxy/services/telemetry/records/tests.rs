@@ -1,5 +1,3 @@
-use std::time::{Duration, UNIX_EPOCH};
-
 use super::*;
 
 fn record(user: &str, client: &str, id: &str, second: u64) -> Record {

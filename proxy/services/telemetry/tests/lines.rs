@@ -67,7 +67,7 @@ pub(super) fn fields<'a>(client: &'a str) -> ConnectionFields<'a> {
     }
 }
 
-pub(super) fn refusal(topic: &str) -> Refusal {
+pub(crate) fn refusal(topic: &str) -> Refusal {
     Refusal {
         reason: gate::RefusalReason::Size,
         direction: Direction::ToBroker,

@@ -1,14 +1,17 @@
+use std::sync::Arc;
 use std::time::Duration;
 
-use gate::Refusal;
-use policy::{Direction, Identity, VerdictKind};
+use gate::{Refusal, RefusalReason, Retry};
+use policy::{Action, Direction, Identity, VerdictKind};
 use tokio::time::Instant;
 use tracing::Level;
 
 use super::lines::{fields, not_accepted, refusal, written};
 use crate::services::names::ConnectionFields;
 use crate::services::telemetry::refusals::{INTERVAL, MOST_ADDRESSES, MOST_ENTRIES};
-use crate::services::telemetry::{ClosedBy, DroppedMessages, Flush, LogFormat, RefusalLog};
+use crate::services::telemetry::{
+    ClosedBy, DroppedMessages, Flush, LogFormat, RefusalEvent, RefusalLog, RefusalRemarks,
+};
 
 /// The log lines of `events`.
 fn lines(events: impl FnOnce()) -> Vec<String> {
@@ -174,14 +177,14 @@ fn no_refusal_is_lost_when_the_table_is_full() {
 fn only_a_lower_bound_is_marked_as_one() {
     let (log, now) = (RefusalLog::default(), Instant::now());
     let written = lines(|| {
-        let remarks = crate::services::telemetry::RefusalRemarks {
+        let remarks = RefusalRemarks {
             is_lower_bound: true,
             ..Default::default()
         };
         log.add(
             now,
             &fields("a"),
-            crate::services::telemetry::RefusalEvent::Refused(of_size(7), remarks),
+            RefusalEvent::Refused(of_size(7), remarks),
         );
         log.refused(now, &fields("b"), of_size(7));
     });
@@ -201,11 +204,7 @@ fn the_pause_between_lines_about_dropped_messages_doubles_up_to_a_minute() {
             messages: 1,
         };
         let written = lines(|| {
-            log.add(
-                now,
-                &fields("a"),
-                crate::services::telemetry::RefusalEvent::Dropped(one),
-            );
+            log.add(now, &fields("a"), RefusalEvent::Dropped(one));
             log.flush(now, Flush::Due);
         });
         !written.is_empty()
@@ -234,4 +233,46 @@ fn the_ids_of_many_batches_leave_room_for_the_lines_of_others() {
 
     lines(|| log.flush(now + INTERVAL, Flush::Due));
     assert_eq!(logged("d", 100), 100);
+}
+
+#[test]
+fn a_record_has_nothing_of_the_one_before() {
+    type Change = fn(&mut ConnectionFields<'_>, &mut Refusal, &mut RefusalRemarks);
+    let changes: [Change; 16] = [
+        |fields, _, _| fields.connection += 1,
+        |fields, _, _| fields.peer.set_port(1),
+        |fields, _, _| fields.protocol = None,
+        |fields, _, _| fields.identity.vhost = Some("shop"),
+        |fields, _, _| fields.identity.user = Some("app"),
+        |fields, _, _| fields.identity.client = Some("other"),
+        |fields, _, _| fields.group = Some("tills"),
+        |fields, _, _| fields.is_accepted = false,
+        |_, refusal, _| refusal.direction = Direction::ToClient,
+        |_, refusal, _| refusal.reason = RefusalReason::Rate(Retry::Never),
+        |_, refusal, _| refusal.limit += 1,
+        |_, refusal, _| refusal.rule = "--limit user:app=1000".into(),
+        |_, refusal, _| refusal.action = Action::Close,
+        |_, refusal, _| refusal.verdict = VerdictKind::WouldDeny,
+        |_, _, remarks| remarks.library = Some("pika".to_owned()),
+        |_, _, remarks| remarks.hint = Some("split it".to_owned()),
+    ];
+    let add = |log: &RefusalLog, change: Change| {
+        let (mut fields, mut refusal, mut remarks) =
+            (fields("c"), refusal("t"), RefusalRemarks::default());
+        change(&mut fields, &mut refusal, &mut remarks);
+        log.add(
+            Instant::now(),
+            &fields,
+            RefusalEvent::Refused(refusal, remarks),
+        );
+        Arc::clone(&log.records().list().records[0].context)
+    };
+
+    for change in changes {
+        let log = RefusalLog::default();
+        let before = add(&log, |_, _, _| {});
+        let after = add(&log, change);
+        assert_ne!(after, before);
+        assert_eq!(after, add(&RefusalLog::default(), change));
+    }
 }

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{Cell, Listing, Row, Subject, TableScope, Tone, cell, rule_cell};
 use crate::services::telemetry::Record;
-use crate::tools::report::records::{is_exact, matching, moment, seconds_of};
+use crate::tools::report::records::{is_exact, matching, moment};
 use crate::tools::report::wanted::Match;
 use crate::tools::shared::rich::{Emphasis, Named, RowKind, Run, Text, quiet};
 use crate::tools::shared::text::{Heading, bytes};
@@ -160,7 +160,7 @@ fn record_row<'a>(scope: &TableScope<'a>, record: &'a Record) -> Row<'a> {
     let mut cells = vec![
         cell(WHO, name.clone()),
         cell(CLIENT, name),
-        cell(TIME, time).by(seconds_of(record.timestamp)),
+        cell(TIME, time).by(record.timestamp.second()),
         cell(UTC, short_time),
         cell(SIZE, notation.bound(message.size_is_lower_bound) + size).by(message.size),
         match context.limit {
