@@ -20,6 +20,29 @@ pub(crate) enum BlockingError {
     Panicked,
 }
 
+/// Runs work of one kind on another thread, one piece after the other.
+#[derive(Debug)]
+pub(crate) struct Turns(tokio::sync::Mutex<()>);
+
+impl Turns {
+    pub(crate) const fn new() -> Self {
+        Self(tokio::sync::Mutex::const_new(()))
+    }
+
+    pub(crate) async fn run<T: Send + 'static>(
+        &'static self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, BlockingError> {
+        let turn = self.0.lock().await;
+        run_blocking(move || {
+            // The thread holds the lock, because a cancelled request does not stop its work.
+            let _turn = turn;
+            work()
+        })
+        .await
+    }
+}
+
 /// Runs work on another thread. If that cannot start, the work never runs.
 pub(crate) async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,

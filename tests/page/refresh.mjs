@@ -2,6 +2,7 @@
 
 /** @import { Route } from "playwright-core" */
 import assert from "node:assert/strict";
+import { answerTo } from "./answers.mjs";
 import { LAPTOP, PHONE, pageTest } from "./browser.mjs";
 
 pageTest("a refresh keeps the focus and the scroll position while rows move", async (visit, page) => {
@@ -156,6 +157,8 @@ pageTest("a paused page keeps its figures while details are opened, and a filter
   await page.fill("#filter", "shop");
   await visit.has("body", "paused, 0 s old", "Clients 678");
   await page.clock.runFor(20_000);
+  await page.fill("#filter", "");
+  await visit.has("body", "paused, 40 s old", "Clients 345");
   assert.deepEqual(await visit.requests(), ["/page.json", "/page.json?details=user&name=orders", "/page.json?filter=shop"]);
 });
 
@@ -181,4 +184,28 @@ pageTest("without sizegate, the tabs and their orders still work", async (visit,
   await page.click("#traffic-tab th >> text='Largest'");
   assert.equal((await visit.column("Clients", "Client"))[0], "uploader › uploader-0777");
   assert.doesNotMatch(await page.innerText("#outage"), /latest choice/);
+});
+
+pageTest("a selection does not keep the figures of another direction", async (visit, page) => {
+  await visit.open();
+  await page.locator("#busiest >> text=14 KiB/s").selectText();
+  await page.locator("#way").evaluate(way => Object.assign(way, { value: "received" }).dispatchEvent(new Event("input")));
+  assert.deepEqual(new Set(await visit.column("Busiest users", "Now")), new Set(["0 B/s"]));
+});
+
+pageTest("a site whose answer is slow is asked only when the reader stops typing", async (visit, page) => {
+  visit.fault = async route => {
+    await page.clock.runFor(200);
+    await route.fulfill({ body: await answerTo(route.request().url(), visit.report) });
+  };
+  await visit.open();
+  visit.fault = undefined;
+  await page.keyboard.press("/");
+  for (const letter of "shop") {
+    await page.keyboard.press(letter);
+    await page.clock.runFor(300);
+  }
+  await page.clock.runFor(100);
+  assert.deepEqual(await visit.column("Busiest users", "User"), ["orders", "search"]);
+  assert.deepEqual(await visit.requests(), ["/page.json", "/page.json?filter=shop"]);
 });

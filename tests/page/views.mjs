@@ -109,7 +109,7 @@ pageTest("the limits have the histogram, its slider and the suggestion", async (
 pageTest("a name opens its details, and Escape returns to it", async (visit, page) => {
   await visit.open("/overview?filter=sensor-0777");
   await page.click("#busiest >> text=sensor › sensor-0777");
-  await visit.has("dialog", "Client id sensor-0777 Vhost iot From 10.0.4.1", "Sent: limit 1 MiB, set by --max-message-size",
+  await visit.has("dialog", "Client id sensor-0777 Vhost iot From 10.0.4.1", "Sent Limit 1 MiB, set by --max-message-size",
     "2 MiB (2,097,152 bytes), 200 % of the limit, 3 min ago", "roof/dump --max-message-size refused", "complete since Dec 29, 14:10:00",
     "With MQTT 5.0 or AMQP 1.0", "may hold back", "client unresponsive");
   await page.click("dialog dd >> text='sensor'");
@@ -123,7 +123,7 @@ pageTest("a name opens its details, and Escape returns to it", async (visit, pag
   await visit.go("/overview?details=user&name=camera");
   await visit.has("dialog", "2 over the limit", "None is listed", "But some of its messages were over their limit");
   await visit.go("/overview?details=address&name=camera/data");
-  await visit.has("dialog", "Users camera", "38 % of 4 MiB");
+  await visit.has("dialog", "Users camera", "Largest 1.5 MiB (1,572,864 bytes), 38 % of the limit, 2 h ago Limit 4 MiB");
   await page.click("dialog >> text=--limit user:camera=4Mi");
   await visit.has("dialog", "Applied yes", "camera 610 KiB/s");
 });
@@ -326,4 +326,11 @@ pageTest("after the details are closed, Back leads to the view before", async (v
     await page.goBack();
     await visit.shows("#tabs [aria-current]", "Problems");
   }
+});
+
+pageTest("a long rule has its details", async (visit, page) => {
+  visit.report.rules[1].rule = `--limit address:${"seg/".repeat(300)}#=4Mi`;
+  await visit.open("/limits");
+  await page.click("#rules >> text=seg/seg");
+  await visit.has("dialog", "Limit 4 MiB", "Applied yes");
 });

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::outages;
 use crate::services::Services;
-use crate::services::blocking::{BlockingError, run_blocking};
+use crate::services::blocking::{BlockingError, Turns, run_blocking};
 use crate::services::brokers::{RepeatedCut, RuleUse};
 use crate::services::names::without_signatures;
 use crate::services::traffic::{ProblemKind, ProblemReport};
@@ -31,7 +31,7 @@ pub(crate) fn filter_in(uri: &hyper::Uri) -> String {
     within_ceiling(&filter).to_owned()
 }
 
-pub(crate) fn within_ceiling(filter: &str) -> &str {
+fn within_ceiling(filter: &str) -> &str {
     let (start, _) = filter.split_at(filter.floor_char_boundary(MAX_FILTER));
     start
 }
@@ -41,14 +41,8 @@ pub(crate) fn within_ceiling(filter: &str) -> &str {
 pub(crate) async fn search_in_turn<T: Send + 'static>(
     search: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, BlockingError> {
-    static TURN: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
-    let turn = TURN.lock().await;
-    run_blocking(move || {
-        // The thread holds the lock, because a cancelled request does not stop its search.
-        let _turn = turn;
-        search()
-    })
-    .await
+    static SEARCHES: Turns = Turns::new();
+    SEARCHES.run(search).await
 }
 
 /// Where the facts come from.
@@ -97,7 +91,7 @@ impl Facts {
         .await
     }
 
-    /// Precedes a report. Otherwise an outage would stay unknown until a client tries to connect.
+    /// Without this check, an outage would stay unknown until a client tries to connect.
     pub(crate) async fn check_brokers(&self) {
         self.probes.are_reachable().await;
     }

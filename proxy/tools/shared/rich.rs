@@ -29,7 +29,7 @@ pub(crate) enum Run {
     /// A name, or a user and a client id. It may open its details.
     Name {
         parts: Vec<String>,
-        opens: Option<Named>,
+        opens: Option<Box<Named>>,
     },
     /// A link that sets one field of the page's URL.
     Choice {
@@ -163,7 +163,7 @@ impl RowKind {
 
     /// The name of a user, an address or a rule, which opens its details.
     pub(crate) fn link(self, name: &str) -> Text {
-        let (parts, opens) = (vec![name.to_owned()], Some(self.named(name)));
+        let (parts, opens) = (vec![name.to_owned()], Some(self.named(name).into()));
         Run::Name { parts, opens }.into()
     }
 }
@@ -172,7 +172,12 @@ impl<T: Into<Self>> Add<T> for Text {
     type Output = Self;
 
     fn add(mut self, more: T) -> Self {
-        for run in more.into().0 {
+        let more = more.into();
+        if self.is_empty() {
+            return more;
+        }
+
+        for run in more.0 {
             match (self.0.last_mut(), run) {
                 (Some(Run::Plain(last)), Run::Plain(words)) => last.push_str(&words),
                 (_, run) => self.0.push(run),

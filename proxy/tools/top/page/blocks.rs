@@ -1,6 +1,7 @@
 //! The parts from which the page is made. `blocks.js` draws each.
 
 use serde::Serialize;
+use serde_json::value::{RawValue, to_raw_value};
 
 use super::columns::Column;
 use crate::tools::shared::rich::{Emphasis, Text};
@@ -43,7 +44,9 @@ pub(super) struct Table {
     /// Unique in the page.
     label: String,
     columns: Vec<Column>,
-    rows: Vec<TableRow>,
+    /// In JSON already, which takes far less memory.
+    #[cfg_attr(test, ts(as = "Vec<TableRow>"))]
+    rows: Vec<Box<RawValue>>,
     /// The column that the rows are sorted by, until the reader chooses another.
     sorted_by: Option<&'static str>,
     /// The rows that are shown until the reader asks for all.
@@ -106,12 +109,13 @@ pub(super) fn table(mut listing: Listing<'_>, label: &str, most: usize) -> Optio
     let rows = listing.rows.into_iter().map(|mut row| {
         let cells = headings.iter().map(|heading| row.take(*heading));
         let (cells, orders) = cells.map(|cell| (cell.text, cell.order)).unzip();
-        TableRow {
+        let row = TableRow {
             key: row.key,
             comes_first: row.is_exact,
             cells,
             orders,
-        }
+        };
+        to_raw_value(&row).expect("all keys are strings")
     });
     let table = Table {
         label: label.to_owned(),

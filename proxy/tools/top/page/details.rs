@@ -17,6 +17,7 @@ use crate::tools::shared::rich::{Emphasis, Named, RowKind, Text, quiet};
 use crate::tools::shared::text::Heading;
 use crate::tools::top::headings::*;
 use crate::tools::top::query::{Measure, Query, Sort, Span};
+use crate::tools::top::tables::peak::Peak;
 use crate::tools::top::tables::profile::{Line, SELECTOR, profile};
 use crate::tools::top::tables::{
     Notation, Row, Subject, TableScope, addresses, limits, problems, records, traffic,
@@ -147,17 +148,18 @@ fn address(scope: &TableScope<'_>, name: &str) -> Vec<Block> {
         (USERS.name, Text::joined(users, ", ")),
         (VHOST.name, Text::joined(&entry.vhosts, ", ")),
     ]);
+    let largest = Peak::of_address(entry).in_words(scope.notation);
+    let largest = scope.notation.bound(entry.largest_is_lower_bound) + largest;
+    all.extend(facts([(LARGEST.name, largest)]));
     all.extend(cells(
         row,
         &[
-            SENDERS,
-            ESTIMATED_BYTES,
-            ESTIMATED_MESSAGES,
             LIMIT,
             RULE,
-            LARGEST,
-            SHARE,
             OVER,
+            ESTIMATED_BYTES,
+            ESTIMATED_MESSAGES,
+            SENDERS,
         ],
     ));
 
@@ -211,7 +213,10 @@ fn figures(scope: &TableScope<'_>, group: &GroupReport) -> Vec<Block> {
             Line::Title(title) => parts.push((title, Vec::new())),
             Line::Fact(term, value) => current.extend(facts([(term, value)])),
             Line::Selector(text, uses) => {
-                let uses = uses.into_iter().map(|it| quiet(it).marked(Emphasis::Line));
+                let uses = uses
+                    .into_iter()
+                    .chain(["Add such a rule to the limits file."]);
+                let uses = uses.map(|it| quiet(it).marked(Emphasis::Line));
                 current.push(Fact {
                     term: SELECTOR,
                     copy: Some(text),

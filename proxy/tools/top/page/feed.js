@@ -10,14 +10,20 @@ const POLL_SECONDS = 2;
 export const STALE_SECONDS = 10;
 /** A stalled request is given up after this time, so that the next one can get through. */
 const REQUEST_SECONDS = 15;
+const CHEAP_SECONDS = 0.05;
+const TYPING_PAUSE_SECONDS = 0.4;
 const NO_ANSWER = "sizegate does not answer.";
 
 export class Feed {
-  /** @type {Answered | undefined} The answer for the tabs. A paused page keeps it while details are opened. */
-  tabs;
   isPaused = false;
   /** @type {Answered | undefined} */
   #latest;
+  /** @type {Answered | undefined} A paused page keeps it while details are opened. */
+  #forTabs;
+  /** @type {Answered | undefined} The answer at the moment of the pause. The reader can return to it. */
+  #paused;
+  /** The time that the latest answer took. */
+  #costSeconds = 0;
   /** @type {string | undefined} The question of the latest request. */
   #asked;
   #isWaiting = false;
@@ -28,9 +34,14 @@ export class Feed {
   #request = new AbortController();
   #onAnswer;
 
-  /** @param {() => void} onAnswer is called after each request, also after a failed one */
+  /** @param {(isRefresh: boolean) => void} onAnswer is called after each request, also after a failed one */
   constructor(onAnswer) {
     this.#onAnswer = onAnswer;
+  }
+
+  /** The answer for the tabs. */
+  get tabs() {
+    return this.#paused?.question === tabQuestion() ? this.#paused : this.#forTabs;
   }
 
   /** The answer with the details that are open. */
@@ -44,7 +55,7 @@ export class Feed {
   }
 
   get isBusy() {
-    return this.#isWaiting && this.isBehind;
+    return this.isBehind && (this.#isWaiting || this.#asked !== question());
   }
 
   /** Why no new answer arrives; empty if all is well. */
@@ -54,7 +65,9 @@ export class Feed {
   }
 
   togglePause() {
+    this.#forTabs = this.tabs;
     this.isPaused = !this.isPaused;
+    this.#paused = this.isPaused ? this.#forTabs : undefined;
     this.restart();
   }
 
@@ -68,11 +81,15 @@ export class Feed {
     this.#askIfDue();
   }
 
-  /** Asks at once after another choice. One request at a time is enough for a reader who is still typing. */
+  /** Asks after another choice. While the reader types, a large site is asked only in a pause. */
   follow() {
     if (this.#isWaiting || !this.isBehind || this.#asked === question()) return;
     if (this.isPaused) this.#waitingSince = currentTime();
-    this.#askIfDue();
+
+    const isTyping = document.activeElement?.id === "filter";
+    if (!isTyping || this.#costSeconds < CHEAP_SECONDS) return this.#askIfDue();
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => this.#askIfDue(), TYPING_PAUSE_SECONDS * 1000);
   }
 
   #askIfDue() {
@@ -82,7 +99,7 @@ export class Feed {
 
   async #poll() {
     const request = new AbortController();
-    const [asked, forTabs] = [question(), tabQuestion()];
+    const [asked, forTabs, began] = [question(), tabQuestion(), currentTime()];
     this.#request = request;
     this.#asked = asked;
     this.#isWaiting = true;
@@ -91,13 +108,15 @@ export class Feed {
 
     this.#isWaiting = false;
     this.#failure = failure ?? "";
+    const isRefresh = !json || asked === this.#latest?.question;
     if (json) {
+      this.#costSeconds = currentTime() - began;
       this.#waitingSince = currentTime();
       this.#latest = { answer: /** @type {Answer} */ (json), question: asked, at: currentTime() };
-      if (!this.isPaused || this.tabs?.question !== forTabs) this.tabs = { ...this.#latest, question: forTabs };
+      if (!this.isPaused || this.#forTabs?.question !== forTabs) this.#forTabs = { ...this.#latest, question: forTabs };
     }
     this.#timer = setTimeout(() => this.#askIfDue(), POLL_SECONDS * 1000);
-    this.#onAnswer();
+    this.#onAnswer(isRefresh);
   }
 }
 

@@ -27,7 +27,8 @@ const DRAW_TAB = {
   problems: answer => render("problems-tab", drawCard(answer.problems)),
 };
 
-const feed = new Feed(() => keepingSelection(draw));
+// A selection must not keep the figures of an earlier choice.
+const feed = new Feed(isRefresh => isRefresh ? keepingSelection(draw) : draw());
 
 function draw() {
   feed.follow();
@@ -72,8 +73,11 @@ function drawTraffic({ traffic, best_traffic: best }) {
 function drawDetails() {
   const dialog = /** @type {HTMLDialogElement} */ (byId("details"));
   const details = feed.details?.answer.details;
-  render("subject", details ? drawWords(details.title) : view.name);
-  render("facts", details && drawBlocks(details.blocks));
+  // Until the next details arrive, the former ones hold the scroll position.
+  if (details || !dialog.open || !feed.isBusy) {
+    render("subject", details ? drawWords(details.title) : view.name);
+    render("facts", details && drawBlocks(details.blocks));
+  }
   if (!view.details) dialog.close();
   else if (!dialog.open) dialog.showModal();
 }

@@ -33,9 +33,9 @@ use tokio::net::TcpListener;
 
 use self::answer::Answer;
 use self::question::PageQuestion;
-use crate::services::blocking::{BlockingError, run_blocking};
+use crate::services::blocking::{BlockingError, Turns};
 use crate::sockets::admin::http::{self, found, method_not_allowed, text};
-use crate::tools::live::facts::{Facts, LiveQuestion, search_in_turn};
+use crate::tools::live::facts::{Facts, LiveQuestion};
 use crate::tools::report::collect::Suggestion;
 use crate::tools::shared::text::json_text;
 use crate::tools::team;
@@ -90,20 +90,23 @@ async fn respond<B>(request: &Request<B>, facts: Facts) -> Response<Full<Bytes>>
     }
 }
 
+/// One answer is made at a time, because that of a large site takes several MiB.
 async fn answer(facts: Facts, question: PageQuestion) -> Result<String, BlockingError> {
-    facts.check_brokers().await;
+    // A filter must not wait for a silent broker. The next answer has the result.
+    let checked = facts.clone();
+    tokio::spawn(async move { checked.check_brokers().await });
 
-    let searches = question.searches();
-    let is_search = searches.iter().any(Option::is_some);
-    let make = move || {
-        let found = searches.map(|filter| filter.map(|filter| facts.search(&filter)));
-        let report = facts.report(Suggestion::Omitted);
-        json_text(&Answer::new(&report, &question, &found))
-    };
-    match is_search {
-        true => search_in_turn(make).await,
-        false => run_blocking(make).await,
-    }
+    // The searches of teams have other turns, so that they cannot delay the operator.
+    static ANSWERS: Turns = Turns::new();
+    ANSWERS
+        .run(move || {
+            let found = question
+                .searches()
+                .map(|filter| filter.map(|filter| facts.search(&filter)));
+            let answer = Answer::new(&facts.report(Suggestion::Omitted), &question, &found);
+            json_text(&answer)
+        })
+        .await
 }
 
 const HEADERS: [(HeaderName, &str); 4] = [

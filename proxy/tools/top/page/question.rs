@@ -2,7 +2,7 @@
 
 use policy::Direction;
 
-use crate::tools::live::facts::{filter_in, within_ceiling};
+use crate::tools::live::facts::filter_in;
 use crate::tools::shared::rich::{Named, RowKind};
 use crate::tools::top::query::{Measure, Query, Sort, Span};
 use crate::tools::top::tables::records::filter_for;
@@ -20,7 +20,7 @@ impl PageQuestion {
         let field = |name: &str| {
             let mut fields = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
             let (_, value) = fields.find(|(key, _)| key == name).unwrap_or_default();
-            within_ceiling(&value).to_owned()
+            value.into_owned()
         };
 
         let measure = match &*field("measure") {

@@ -28,13 +28,7 @@ pub(crate) fn addresses<'a>(scope: &TableScope<'a>, sort: Sort) -> Listing<'a> {
     let rows = kept.into_iter().map(|entry| {
         let notation = scope.notation;
         let sampled = || notation.bound(entry.largest_is_lower_bound);
-        let peak = Peak {
-            size: entry.largest,
-            age_seconds: entry.largest_age_seconds,
-            limit: entry.limit,
-            percent: entry.limit_percent,
-            standing: None,
-        };
+        let peak = Peak::of_address(entry);
         let senders = entry.senders.iter().map(|client| scope.name(client));
         let over = notation.bound(entry.is_lower_bound) + notation.over(entry.over_limit);
         let mut cells = vec![

@@ -43,7 +43,7 @@ pub(crate) fn attention<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             None => &entry.name,
         };
         let notation = scope.notation;
-        let (parts, opens) = (vec![name.to_owned()], opened(scope, entry));
+        let (parts, opens) = (vec![name.to_owned()], opened(scope, entry).map(Box::new));
         let several = quiet(entry.several_clients.then_some(SEVERAL));
         let detail = match notation.is_page() {
             true => sentence(scope, entry),

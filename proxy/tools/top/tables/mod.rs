@@ -8,7 +8,7 @@ pub(super) mod attention;
 pub(super) mod limits;
 mod names;
 mod notation;
-mod peak;
+pub(super) mod peak;
 pub(super) mod problems;
 pub(super) mod profile;
 pub(super) mod records;

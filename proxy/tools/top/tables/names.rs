@@ -27,7 +27,7 @@ impl TableScope<'_> {
     /// A name that opens its details.
     pub(crate) fn link(&self, row: Named) -> Text {
         let parts = self.parts(&row.name, &row.user);
-        let opens = Some(row);
+        let opens = Some(row.into());
         Run::Name { parts, opens }.into()
     }
 

@@ -2,10 +2,11 @@
 
 use super::{Cell, Notation, cell};
 use crate::tools::report::marks::Closeness;
+use crate::tools::report::{AddressReport, GroupDirection};
 use crate::tools::shared::rich::{Run, Text, quiet};
 use crate::tools::top::headings::SHARE;
 
-pub(super) struct Peak {
+pub(crate) struct Peak {
     pub(super) size: u64,
     pub(super) age_seconds: Option<u64>,
     pub(super) limit: u64,
@@ -14,11 +15,46 @@ pub(super) struct Peak {
 }
 
 impl Peak {
+    pub(super) fn of_way(way: &GroupDirection) -> Self {
+        Self {
+            size: way.largest,
+            age_seconds: way.largest_age_seconds,
+            limit: way.traffic.limit,
+            percent: way.limit_percent,
+            standing: way.standing,
+        }
+    }
+
+    pub(crate) fn of_address(entry: &AddressReport) -> Self {
+        Self {
+            size: entry.largest,
+            age_seconds: entry.largest_age_seconds,
+            limit: entry.limit,
+            percent: entry.limit_percent,
+            standing: None,
+        }
+    }
+
     pub(super) fn largest(&self, notation: Notation) -> Text {
         match self.size {
             0 if notation.is_page() => notation.none().into(),
             size => notation.dated(size, self.limit, self.age_seconds),
         }
+    }
+
+    /// The size, its share and its age, for details.
+    pub(crate) fn in_words(&self, notation: Notation) -> Text {
+        // The rounded size does not say by how much a limit must rise.
+        let is_exact = notation.is_page() && self.size >= 1_000;
+        let exact = is_exact.then(|| format!(" ({} bytes)", notation.count(self.size)));
+        let parts = [
+            Some(notation.beside(self.size, self.limit) + &exact.unwrap_or_default()),
+            self.percent
+                .map(|it| format!("{} of the limit", notation.percent(it))),
+            self.age_seconds
+                .map(|it| format!("{} ago", notation.duration(it))),
+        ];
+        Text::joined(parts, ", ")
     }
 
     /// The page has no column for the limit, so it names that here.

@@ -1,11 +1,12 @@
 //! The names, the selector and the traffic of one user or client, with which its details begin.
 
+use super::peak::Peak;
 use super::{TableScope, UNAVAILABLE};
 use crate::services::traffic::Count;
 use crate::tools::report::selector::{INSTEAD, RowSelector};
 use crate::tools::report::{GroupDirection, GroupReport};
 use crate::tools::shared::rich::{RowKind, Text};
-use crate::tools::top::headings::{FROM, LARGEST, NOW, RECEIVED, SENT, USER, VHOST};
+use crate::tools::top::headings::{FROM, LARGEST, LIMIT, NOW, RECEIVED, SENT, USER, VHOST};
 use crate::tools::top::query::Span;
 
 pub(crate) enum Line {
@@ -29,7 +30,11 @@ pub(crate) fn profile(scope: &TableScope<'_>, group: &GroupReport) -> Vec<Line> 
         Text::of(connections.map(|open| notation.counted(open, "connection"))),
         Text::of(logins),
     ];
-    let user = group.user.as_deref().map(|user| RowKind::User.link(user));
+    let is_user = scope.report.by_user.element_offset(group).is_some();
+    let user = group.user.as_deref().map(|user| match is_user {
+        true => user.into(),
+        false => RowKind::User.link(user),
+    });
     let denial = group.denied_by.as_ref().map(|it| RowKind::Rule.link(it));
 
     let mut lines = vec![
@@ -68,33 +73,38 @@ fn way(scope: &TableScope<'_>, title: &str, way: &GroupDirection) -> Vec<Line> {
     let notation = scope.notation;
     let title = Text::of(notation.pick(title.to_uppercase(), title.to_owned()));
     let limit = match way.traffic.limit {
-        0 => Text::of("no limit"),
+        0 => Text::of(notation.pick("no limit", "none")),
         limit => {
-            let limit = format!("limit {}, set by ", notation.limit(limit));
+            let limit = format!(
+                "{}{}, set by ",
+                notation.pick("limit ", ""),
+                notation.limit(limit)
+            );
             Text::of(limit) + RowKind::Rule.link(&way.traffic.rule)
         }
     };
-    if way.largest == 0 && way.traffic.latest.day.messages == 0 {
-        return vec![Line::Title(title + ": nothing; " + limit)];
+    let is_idle = way.largest == 0 && way.traffic.latest.day.messages == 0;
+    let title = title + is_idle.then_some(": nothing");
+    // A terminal saves a line.
+    let mut lines = match notation.is_page() {
+        true => vec![Line::Title(title), Line::Fact(LIMIT.name, limit)],
+        false if is_idle => vec![Line::Title(title + "; " + limit)],
+        false => vec![Line::Title(title + ": " + limit)],
+    };
+    if is_idle {
+        return lines;
     }
 
-    // The rounded size does not say by how much a limit must rise.
-    let exact = notation.is_page() && way.largest >= 1_000;
-    let exact = exact.then(|| format!(" ({} bytes)", notation.count(way.largest)));
-    let (percent, age) = (way.limit_percent, way.largest_age_seconds);
-    let largest = [
-        Some(notation.beside(way.largest, way.traffic.limit) + &exact.unwrap_or_default()),
-        percent.map(|it| format!("{} of the limit", notation.percent(it))),
-        age.map(|seconds| format!("{} ago", notation.duration(seconds))),
-        way.largest_address.as_ref().map(|it| format!("to {it}")),
-    ];
-    let now = way.now;
-    let now = now.map(|it| rates(scope, it.bytes_per_second, it.messages_per_second));
-    let mut lines = vec![
-        Line::Title(title + ": " + limit),
-        Line::Fact(LARGEST.name, Text::joined(largest, ", ")),
-        Line::Fact(NOW.name, now.as_deref().unwrap_or(UNAVAILABLE).into()),
-    ];
+    let peak = Peak::of_way(way);
+    let address = way.largest_address.as_ref().map(|it| format!(", to {it}"));
+    lines.push(Line::Fact(LARGEST.name, peak.in_words(notation) + address));
+    let now = way
+        .now
+        .map(|it| rates(scope, it.bytes_per_second, it.messages_per_second));
+    lines.push(Line::Fact(
+        NOW.name,
+        now.as_deref().unwrap_or(UNAVAILABLE).into(),
+    ));
 
     for (label, span) in [("Last hour", Span::Hour), ("Last day", Span::Day)] {
         let peak = way.peak_messages_per_second;

@@ -235,11 +235,8 @@ fn group<'a>(
         cell(heading, notation.bound(is_bound) + text).by(figure)
     };
     let peak = Peak {
-        size: way.largest,
-        age_seconds: way.largest_age_seconds,
-        limit: way.traffic.limit,
         percent,
-        standing: way.standing,
+        ..Peak::of_way(way)
     };
     let kind = match heading {
         USER => RowKind::User,
