@@ -167,6 +167,21 @@ fn an_unread_login_that_may_be_a_remote_guest_reaches_loopback_only_on_request()
             assert!(hint.contains("--on-unknown forward"), "{hint}");
         }
 
+        for (bytes, passes) in [(&b"CONNECT\n"[..], true), (STREAM, false)] {
+            let broker = FakeBroker::start();
+            let _sidecar = start(&broker, &["--dry-run"]);
+            let mut client = Peer::connect((BROKER, 1883).into());
+            let (first, rest) = bytes.split_at(4);
+            client.send(first);
+            // The dial shows that sizegate has read the first piece by itself.
+            let mut broker = broker.accept();
+            client.send(rest);
+            match passes {
+                true => broker.expect(bytes, "a frame in two pieces"),
+                false => broker.expect_gone("no byte of its login"),
+            }
+        }
+
         let elsewhere = TcpListener::bind((BROKER, 0)).unwrap();
         let _sidecar = Sidecar::start(elsewhere.local_addr().unwrap(), &["--listen", ":1883"]);
         let mut client = Peer::connect((BROKER, 1883).into());

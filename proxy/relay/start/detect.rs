@@ -61,6 +61,9 @@ pub(super) fn may_log_in_to_rabbitmq(bytes: &[u8]) -> bool {
     }
 }
 
+/// With fewer bytes, [`may_log_in_to_rabbitmq`] cannot rule a login out.
+pub(super) const RABBITMQ_PREFIX: usize = 5;
+
 /// Whether a greeting from the broker may be an AMQP header. In that case the client's first bytes
 /// still select the gate.
 pub(super) fn may_be_amqp(greeting: &[u8]) -> bool {

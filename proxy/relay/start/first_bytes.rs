@@ -14,7 +14,8 @@ use tokio::time::{Instant, sleep};
 use tracing::warn;
 
 use super::detect::{
-    Detection, detect, is_unknown_to_all, may_be_amqp, may_carry_messages, may_log_in_to_rabbitmq,
+    Detection, RABBITMQ_PREFIX, detect, is_unknown_to_all, may_be_amqp, may_carry_messages,
+    may_log_in_to_rabbitmq,
 };
 use super::dial_and_retry::{BrokerConnection, Dial, broker_lost};
 use super::handshake::{Handshake, HandshakeMemory, SMALL_BUFFER};
@@ -68,8 +69,14 @@ pub(in crate::relay) async fn start_relay<'a, S: Socket + Send + 'a>(
             && sockets.broker_view == BrokerView::Undialled
             && may_log_in_to_rabbitmq(source.input());
         if is_guarded && Box::pin(is_on_loopback(&mut dial, &mut dialled)).await {
-            treatment = Treatment::CloseAsGuest;
-            return Err(Ending::by(Side::Client, Reason::UnknownProtocol));
+            // A client may write its first frame in pieces.
+            while source.input().len() < RABBITMQ_PREFIX {
+                read_client(&mut source, &mut client).await?;
+            }
+            if may_log_in_to_rabbitmq(source.input()) {
+                treatment = Treatment::CloseAsGuest;
+                return Err(Ending::by(Side::Client, Reason::UnknownProtocol));
+            }
         }
         Ok((protocol, gate))
     };
@@ -244,6 +251,14 @@ async fn read<S: Socket>(source: &mut Source, side: &mut S) -> Result<(), Reason
     .await
 }
 
+async fn read_client<S: Socket>(source: &mut Source, client: &mut S) -> Result<(), Ending> {
+    read(source, client).await.map_err(|reason| match reason {
+        // The reason `tls` is for handshakes.
+        Reason::Tls => Ending::by(Side::Client, Reason::Reset),
+        _ => Ending::by(Side::Client, reason),
+    })
+}
+
 /// Reads until the first bytes identify the protocol, and creates its gate.
 async fn detect_protocol<S: Socket>(
     shared: &Relay,
@@ -260,11 +275,7 @@ async fn detect_protocol<S: Socket>(
 
     let connected = Instant::now();
     loop {
-        read(source, client).await.map_err(|reason| match reason {
-            // The reason `tls` is for handshakes.
-            Reason::Tls => Ending::by(Side::Client, Reason::Reset),
-            _ => Ending::by(Side::Client, reason),
-        })?;
+        read_client(source, client).await?;
 
         let reason = match (detect(source.input(), only), shared.flags.on_unknown) {
             (Detection::Known(protocol), _) => {

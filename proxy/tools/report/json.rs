@@ -1,4 +1,4 @@
-//! The keys of `top --json` and of the page's report. Each field is a key.
+//! The keys of `top --json` and of `/live.json`. Each field is a key.
 //!
 //! `sizegate top` reads the report only from its own version, so a field has a default only if an empty value is left out.
 
