@@ -50,7 +50,7 @@ pub(crate) fn print() {
     });
     let device = |number| {
         let certificate = sign(&format!("device-{number}"));
-        Arc::new(tls::client(&roots, certificate, private()))
+        Arc::new(tls::client(tls::provider(), &roots, certificate, private()))
     };
     let (returning, before) = (device(0), proxies.each_ref().map(Proxy::cpu));
     // The proxies alternate, so that a change in the machine's speed affects all of them.

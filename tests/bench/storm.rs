@@ -122,7 +122,7 @@ impl Site {
         let private = || PrivateKeyDer::Pkcs8(key.serialize_der().into());
         let device = |number| {
             let certificate = sign(&format!("device-{number}"), &key);
-            let mut config = tls::client(&roots, certificate, private());
+            let mut config = tls::client(tls::usual_provider(), &roots, certificate, private());
             config.resumption = Resumption::disabled();
             Arc::new(config)
         };

@@ -1,6 +1,7 @@
 //! The keys and the ends of TLS.
 //!
-//! All use TLS 1.3 with P-256 and X25519, because sizegate and its peers would otherwise choose different exchanges.
+//! All use TLS 1.3 with keys of P-256. Except in a storm, they offer only X25519, because sizegate and its peers would
+//! otherwise choose different exchanges.
 
 use std::sync::Arc;
 
@@ -25,13 +26,22 @@ pub(crate) fn provider() -> CryptoProvider {
     provider
 }
 
+/// The usual key exchanges of OpenSSL 3.0. It sends a share for the first, and each proxy chooses by its own default.
+pub(crate) fn usual_provider() -> CryptoProvider {
+    CryptoProvider {
+        kx_groups: vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1],
+        ..provider()
+    }
+}
+
 /// A client that trusts `roots`, and presents its own certificate.
 pub(crate) fn client(
+    provider: CryptoProvider,
     roots: &Arc<RootCertStore>,
     own: impl Into<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
 ) -> ClientConfig {
-    ClientConfig::builder_with_provider(provider().into())
+    ClientConfig::builder_with_provider(provider.into())
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_root_certificates(Arc::clone(roots))
