@@ -46,7 +46,7 @@ pub use matcher::rule_set::RuleId;
 pub use options::{PolicyOptions, Provenance};
 pub use pattern::masked::{MARK, is_masked, masked_name};
 pub use pattern::spelling::delivered_topics;
-pub use pattern::{AddressPattern, Glob, PatternError, VhostPattern};
+pub use pattern::{AddressPattern, Glob, PatternError, VhostPattern, is_attribute};
 pub use rules::action::{Action, ClientAction, Mode, OnExcess, OnOversize};
 pub use rules::kind::{KindSet, SelectorKind};
 pub use rules::limit::{ByteSize, Limit, Verdict, VerdictKind};
@@ -185,7 +185,7 @@ impl Policy {
     /// Whether only a certificate proves this user name. Where certificates are optional, a client could otherwise
     /// leave its certificate out, and claim the subject of another.
     pub fn needs_certificate_for(&self, user: &str) -> bool {
-        self.options.has_optional_certificates && pattern::is_attribute(user)
+        self.options.has_optional_certificates && is_attribute(user)
     }
 
     /// The rules for rates and connections, if there are any.

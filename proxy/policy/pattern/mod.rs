@@ -23,7 +23,8 @@ pub use glob::Glob;
 pub(crate) use map::probes;
 pub(crate) use map::{Pattern, PatternMap, Shape};
 pub(crate) use spelling::{MQTT_EXCHANGE, destination};
-pub(crate) use user::{UserMap, is_attribute, matches_user};
+pub use user::is_attribute;
+pub(crate) use user::{UserMap, matches_user};
 pub use vhost::VhostPattern;
 
 /// An invalid pattern.

@@ -49,7 +49,7 @@ pub(crate) fn matches_user(pattern: &Glob, user: &str) -> bool {
 }
 
 /// Whether a text begins with `TYPE=`.
-pub(crate) fn is_attribute(text: &str) -> bool {
+pub fn is_attribute(text: &str) -> bool {
     let value = text.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || c == '.');
     value.starts_with('=') && value.len() < text.len()
 }

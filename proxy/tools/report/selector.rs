@@ -10,11 +10,11 @@
 use std::collections::{HashMap, HashSet};
 
 use policy::SelectorKind::{self, Client, User, Vhost};
-use policy::{AddressSyntax, VhostSource};
+use policy::{AddressSyntax, VhostSource, is_attribute};
 use serde::{Deserialize, Serialize};
 
 use crate::services::names::ClientKey;
-use crate::services::selector::{common_name, is_attribute, selector};
+use crate::services::selector::{common_name, selector};
 use crate::services::traffic::Note;
 use crate::settings::config::copied_value;
 use crate::tools::shared::draft::shell_word;
