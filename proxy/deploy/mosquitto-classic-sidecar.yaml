@@ -79,7 +79,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: sizegate
-          image: registry.example/sizegate:0.2.0
+          image: registry.example/sizegate:0.3.0
           terminationMessagePolicy: FallbackToLogsOnError
           args:
             - --listen=[::]:1883

@@ -123,7 +123,7 @@ spec:
             - name: config
               mountPath: /rules
         - name: sizegate
-          image: registry.example/sizegate:0.2.0
+          image: registry.example/sizegate:0.3.0
           terminationMessagePolicy: FallbackToLogsOnError
           restartPolicy: Always
           args:

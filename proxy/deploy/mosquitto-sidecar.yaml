@@ -91,7 +91,7 @@ spec:
           type: RuntimeDefault
       initContainers:
         - name: sizegate
-          image: registry.example/sizegate:0.2.0
+          image: registry.example/sizegate:0.3.0
           terminationMessagePolicy: FallbackToLogsOnError
           # This makes it a native sidecar.
           restartPolicy: Always

@@ -85,7 +85,7 @@ spec:
           type: RuntimeDefault
       initContainers:
         - name: sizegate
-          image: registry.example/sizegate:0.2.0
+          image: registry.example/sizegate:0.3.0
           terminationMessagePolicy: FallbackToLogsOnError
           restartPolicy: Always
           args:

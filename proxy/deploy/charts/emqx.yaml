@@ -9,7 +9,7 @@ emqxConfig:
   EMQX_LISTENERS__TCP__DEFAULT__PROXY_PROTOCOL: "true"
 initContainers:
   - name: sizegate
-    image: registry.example/sizegate:0.2.0
+    image: registry.example/sizegate:0.3.0
     restartPolicy: Always
     args:
       - --listen=$(POD_IP):1883

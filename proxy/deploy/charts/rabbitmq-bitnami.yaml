@@ -13,7 +13,7 @@ extraConfiguration: |
 #       from: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
 initContainers:
   - name: sizegate
-    image: registry.example/sizegate:0.2.0
+    image: registry.example/sizegate:0.3.0
     restartPolicy: Always
     args:
       - --listen=[::]:5672

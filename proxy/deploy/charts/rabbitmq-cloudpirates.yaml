@@ -10,7 +10,7 @@ config:
 customScripts:
   initContainers:
     - name: sizegate
-      image: registry.example/sizegate:0.2.0
+      image: registry.example/sizegate:0.3.0
       restartPolicy: Always
       args:
         - --listen=[::]:5672

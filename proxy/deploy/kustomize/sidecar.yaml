@@ -10,7 +10,7 @@ spec:
     spec:
       initContainers:
         - name: sizegate
-          image: registry.example/sizegate:0.2.0
+          image: registry.example/sizegate:0.3.0
           restartPolicy: Always
           args:
             # The port that clients use, and the broker's new port. For RabbitMQ, write 5672 and 5673.
