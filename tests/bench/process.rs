@@ -193,7 +193,7 @@ struct Run {
     is_held_up: bool,
 }
 
-/// This work goes by the clock, so a slow run would charge each repetition with more of it.
+/// This work goes by the clock, so a slow run would charge each repetition with more instructions.
 const BY_THE_CLOCK: &str = "Traffic>::begin_second";
 /// On average. At this pace, the closer look adds less than 5 %.
 const MAX_ROUND_TRIP: Duration = Duration::from_millis(1);

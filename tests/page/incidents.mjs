@@ -102,7 +102,7 @@ pageTest("the details of a denied device show its denial, and those of its neigh
   await visit.go("/overview?details=user&name=sensor");
   await visit.has("dialog", "client denied");
   await visit.go(sensorDetails("meter8"));
-  await visit.has("dialog", "Problems None.");
+  await visit.has("dialog", "Problems None is listed.");
   assert.doesNotMatch((await visit.texts("dialog")).join(), /den(y|ied) (by|client)/i);
 });
 
@@ -118,7 +118,7 @@ pageTest("a delay belongs to the devices that have had it", async (visit, page) 
     await visit.has("dialog", "client delayed");
     for (const bystander of ["meter8", "meter20"]) {
       await visit.go(sensorDetails(bystander));
-      await visit.has("dialog", "Problems None.");
+      await visit.has("dialog", "Problems None is listed.");
       await visit.go("/problems", bystander);
       await visit.has("main", "Nothing here matches");
       await visit.go("/overview", bystander);

@@ -11,10 +11,10 @@ pageTest("the first screen has the state, what needs attention, and the busiest 
     "Refused in the last hour 46 of 973,836 messages sent",
   ]);
   assert.deepEqual(await visit.texts("#attention li"), [
-    "45 refused orders, 3 min ago up to 1.5 MiB; the default is 1 MiB; the latest to events/order.0",
-    "1 refused sensor, 38 min ago 2 MiB; the default is 1 MiB; to roof/dump",
+    "45 refused orders, 3 min ago 1.5 MiB > 1 MiB (default); the latest to events/order.0",
+    "1 refused sensor, 38 min ago 2 MiB > 1 MiB (default); to roof/dump",
     "TLS failed 10.7.7.7, 20 s ago unknown certificate authority",
-    "Near its limit uploader 17.8 MB; the limit is 20 MB, set by vhost:media=20MB",
+    "Near its limit uploader 17.8 MB of 20 MB (vhost:media=20MB)",
   ]);
   assert.deepEqual(await visit.column("Busiest users", "Of its limit"),
     ["38 % of 4 MiB", "89 % of 20 MB", "150 % of 1 MiB", "1 % of 1 MiB", "200 % of 1 MiB"]);
@@ -121,7 +121,7 @@ pageTest("a name opens its details, and Escape returns to it", async (visit, pag
   visit.report.by_user[0].sent.day.refused = 2;
   await visit.refresh();
   await visit.go("/overview?details=user&name=camera");
-  await visit.has("dialog", "2 over the limit", "None is listed", "But some of its messages were over their limit");
+  await visit.has("dialog", "2 over the limit", "None is listed", "But some earlier messages were over their limit");
   await visit.go("/overview?details=address&name=camera/data");
   await visit.has("dialog", "Users camera", "Largest 1.5 MiB (1,572,864 bytes), 38 % of the limit, 2 h ago Limit 4 MiB");
   await page.click("dialog >> text=--limit user:camera=4Mi");
@@ -207,7 +207,7 @@ pageTest("an incident shows its clients, and marks what is outdated", async (vis
   attention[2].who = "gw-hall";
   Object.assign(oversized[attention[0].refusals?.[0] ?? 0], { rule: "--limit user:orders=2Mi", limit: 2 ** 21, outdated: "rule changed" });
   await visit.open();
-  await visit.has("#attention", "up to 1.5 MiB; the latest exceeded 2 MiB, set by user:orders=2Mi", "1 earlier; see Refusals.", "TLS failed gw-hall");
+  await visit.has("#attention", "1.5 MiB > 1 MiB; the latest exceeded user:orders=2Mi", "1 earlier; see Refusals.", "TLS failed gw-hall");
   assert.doesNotMatch(await page.innerText("#attention"), /hides|sensor|Nothing/);
 
   await visit.go("/problems");
@@ -279,7 +279,7 @@ pageTest("long names hide neither the size nor the limit of a refusal", async (v
   for (const size of [LAPTOP, PHONE]) {
     await page.setViewportSize(size);
     await visit.go("/overview", "sensor");
-    for (const text of ["2 MiB", "the limit is 1 MiB"]) assert.ok(await visit.isLegible("#attention li p", text), `${text} at ${size.width}`);
+    for (const text of ["2 MiB", "> 1 MiB"]) assert.ok(await visit.isLegible("#attention li p", text), `${text} at ${size.width}`);
     for (const view of ["/refusals", "/refusals?details=user&name=sensor"]) {
       await visit.go(view, "sensor");
       const table = `table[aria-label="${view.includes("details") ? "Its refusals" : "Refusals"}"]`;

@@ -100,6 +100,15 @@ pub(crate) struct BusyReport {
     pub(crate) found_by: FoundBy,
 }
 
+impl BusyReport {
+    pub(crate) fn load(&self) -> Load {
+        Load {
+            messages: self.messages,
+            bytes: self.bytes,
+        }
+    }
+}
+
 /// `clients` is the number of listed clients.
 pub(super) fn slots(timeline: &TimelineCopy, clients: usize) -> Latest<Vec<SlotReport>> {
     let Latest { hour, day } = &timeline.slots;

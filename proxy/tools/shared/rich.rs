@@ -220,7 +220,7 @@ impl<T: Into<Self>> From<Option<T>> for Text {
     }
 }
 
-/// The words for a terminal, whose times are in UTC, as in the log.
+/// The words for a terminal. Times are in UTC, as in the log.
 impl fmt::Display for Text {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.iter().try_for_each(|run| match run {

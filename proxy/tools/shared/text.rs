@@ -162,14 +162,6 @@ pub(crate) fn exact_limit(limit: u64) -> String {
         .unwrap_or_default()
 }
 
-/// The text of a problem, with the bytes that wait for a rate. Scripts compare that text, so only the views add them.
-pub(crate) fn with_backlog(text: &str, waiting: Option<String>) -> String {
-    match waiting {
-        Some(waiting) => format!("{text}; {waiting} waiting"),
-        None => text.to_owned(),
-    }
-}
-
 /// The text of a problem, and its hint unless the text has that already.
 pub(crate) fn with_hint(ProblemReport { text, hint, .. }: &ProblemReport) -> String {
     match hint {

@@ -1,6 +1,6 @@
 //! The headings and marks of `sizegate top`, and what they mean. `tables` chooses the columns and fills them.
 //!
-//! The page has more room, so `page/columns.rs` has longer names and meanings for some of them.
+//! The page has more room, so `page/columns.rs` has longer names and meanings for some headings.
 
 use crate::services::traffic::ProblemKind;
 use crate::tools::report::marks::NO_USER;

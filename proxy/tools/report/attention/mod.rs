@@ -20,7 +20,7 @@ use super::marks::{Closeness, percent};
 use super::recency;
 use super::roster::Roster;
 use super::search::FoundBy;
-use super::{GroupDirection, GroupReport, Mark, OversizedReport, Report};
+use super::{GroupDirection, GroupReport, Mark, MessageReport, OversizedReport, Report};
 use crate::services::traffic::{Outdated, Recency};
 use crate::tools::shared::text::{bytes, count, exact_limit};
 
@@ -41,10 +41,8 @@ pub(crate) struct Attention {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) client_row: Option<usize>,
     pub(crate) summary: String,
+    /// For an entry with a size, only scripts get this text. The views write that size in their own units.
     pub(crate) detail: String,
-    /// What a terminal shows instead. It begins with the size and the limit, because a narrow one cuts off the end.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) brief: Option<String>,
     /// The bytes that wait for its rate. Each view writes them in its own units.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) waiting_bytes: Option<u64>,
@@ -74,6 +72,28 @@ pub(crate) struct Attention {
     /// Whether its refusals are those of several clients.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) several_clients: bool,
+}
+
+impl Attention {
+    /// The newest of its listed refusals.
+    pub(crate) fn latest<'a>(&self, report: &'a Report) -> Option<&'a MessageReport> {
+        Some(&report.oversized.get(*self.refusals.first()?)?.message)
+    }
+
+    /// Names the limit of the latest message, if that of the largest does not explain what is refused now.
+    pub(crate) fn other_limit(
+        &self,
+        report: &Report,
+        spelled: impl Fn(u64) -> String,
+    ) -> Option<String> {
+        let own = (self.rule.as_ref()?, self.largest.as_ref()?.limit);
+        let latest = self.latest(report)?;
+        let limit = match latest.rule.is_default_size() {
+            true => format!("the default of {}", spelled(latest.limit)),
+            false => without_flag(&latest.rule).to_owned(),
+        };
+        ((&latest.rule, latest.limit) != own).then(|| format!("the latest exceeded {limit}"))
+    }
 }
 
 /// The most urgent first.
@@ -286,8 +306,6 @@ fn over_limit(
     let rows = by_kind.into_iter().filter_map(|(kind, refusals)| {
         let entries = linked(&report.oversized, &refusals);
         let messages = entries.clone().map(|it| &it.message);
-        // The list has the newest first.
-        let latest = messages.clone().next()?;
         let largest = messages.clone().max_by_key(|it| it.size)?;
         // A sender may have met several rules. If one is still in force, the entry must not say that its rule is gone.
         let most_current = entries.min_by_key(|it| {
@@ -312,15 +330,8 @@ fn over_limit(
             refusals: refusals.clone(),
             ..about_size(kind, name, direction, count, size, &largest.rule)
         };
-        // The rule of the largest message does not explain what is refused now.
-        if (&latest.rule, latest.limit) != (&largest.rule, largest.limit) {
-            let limit = match latest.rule.is_default_size() {
-                true => format!("the default of {}", exact_limit(latest.limit)),
-                false => without_flag(&latest.rule).to_owned(),
-            };
-            entry.detail = format!("up to {}; the latest exceeded {limit}", bytes(largest.size));
-            let excess = compared(largest.size, largest.limit);
-            entry.brief = Some(format!("{excess}; the latest exceeded {limit}"));
+        if let Some(remark) = entry.other_limit(report, exact_limit) {
+            entry.detail = format!("up to {}; {remark}", bytes(largest.size));
         }
         Some(entry)
     });
@@ -345,7 +356,6 @@ fn other_marked_rules(report: &Report, list: &[Attention]) -> Vec<Attention> {
         entries.push(Attention {
             row: Some(RowIndex::Rules(at)),
             detail: format!("{} of {}", bytes(size), exact_limit(limit)),
-            brief: Some(compared(size, limit)),
             ..about_size(kind, name, Direction::ToBroker, 0, largest, &rule.rule)
         });
     }
@@ -382,10 +392,6 @@ fn about_size(
         false => format!("the rule is {}", without_flag(rule)),
     };
     let bound = if messages > 1 { "up to " } else { "" };
-    let origin = match rule.is_default_size() {
-        true => "default",
-        false => without_flag(rule),
-    };
 
     Attention {
         kind,
@@ -393,21 +399,11 @@ fn about_size(
         name: name.to_owned(),
         summary,
         detail: format!("{bound}{}; {source}", bytes(largest.size)),
-        brief: Some(format!(
-            "{} ({origin})",
-            compared(largest.size, largest.limit)
-        )),
         count: messages,
         largest: Some(largest),
         rule: Some(rule.to_owned()),
         ..Attention::default()
     }
-}
-
-/// A size beside its limit, as in `2.9Mi > 1Mi` or `7Mi of 8Mi`.
-fn compared(size: u64, limit: u64) -> String {
-    let relation = if size > limit { ">" } else { "of" };
-    format!("{} {relation} {}", bytes(size), exact_limit(limit))
 }
 
 /// The flag of a size rule for senders goes without saying.

@@ -13,7 +13,7 @@ use crate::settings::cli::counted;
 use crate::tools::report::Report;
 use crate::tools::report::links::linked;
 use crate::tools::report::roster::{Member, Roster};
-use crate::tools::shared::text::{AFTER_USER, bytes, denied_clients, with_backlog, with_hint};
+use crate::tools::shared::text::{AFTER_USER, denied_clients, with_hint};
 
 /// What the problems of one finding have in common.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -234,7 +234,6 @@ fn describe_rule(finding: &mut Attention, rule: &RuleLabel, problems: &[&Problem
         kinds => format!("; also {}", kinds.join(", ")),
     };
     finding.detail = format!("{text}{further}");
-    finding.brief = Some(with_backlog(&text, finding.waiting_bytes.map(bytes)) + &further);
 
     if let Some(selectors) = rule.typed().filter(|_| rule.is_denial()) {
         let has_id = rule

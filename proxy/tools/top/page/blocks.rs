@@ -134,7 +134,7 @@ pub(super) fn table(mut listing: Listing<'_>, label: &str, most: usize) -> Optio
     Some(blocks.chain([Block::Table(table)]).collect())
 }
 
-/// Stands in for an empty table. `why` explains that without a filter, and `notes` say what a filter cannot find.
+/// Replaces an empty table. `why` is the reason if there is no filter, and `notes` say what a filter cannot find.
 pub(super) fn nothing(scope: &TableScope<'_>, why: &str, notes: &[String]) -> Vec<Block> {
     if scope.filter.is_empty() {
         return vec![paragraph(why)];

@@ -125,7 +125,7 @@ fn effect(scope: &TableScope<'_>, other: &OtherLimit, position: usize) -> Text {
     let senders = senders_over(scope, other, position, span);
 
     let rules = match other.limit < exact_from {
-        true => ". Rules keep their limits, and may allow some of them.",
+        true => ". Rules keep their limits, and may allow some of these messages.",
         false => ". Rules keep their limits.",
     };
     let reload = reload_within(scope, span)

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::answer::Tab;
 use super::blocks::{Block, Card, capitalized, note, nothing, paragraph};
-use super::tabs::{address_note, introduced, record_card};
+use super::tabs::{introduced, record_card};
 use super::timeline::Timeline;
 use crate::services::traffic::{ProblemKind, Recency};
 use crate::tools::report::attention::Severity;
@@ -17,6 +17,7 @@ use crate::tools::shared::rich::{Emphasis, Text, quiet, strong};
 use crate::tools::top::filter::TrafficTable;
 use crate::tools::top::headings::{AGO, ALL_CLEAR, DETAIL, WHO};
 use crate::tools::top::query::Span;
+use crate::tools::top::tables::addresses::address_note;
 use crate::tools::top::tables::{Subject, TableScope, attention, limits, records, traffic};
 
 #[derive(Debug, Serialize)]
@@ -89,7 +90,7 @@ impl Overview {
 
         let records = (!scope.filter.is_empty()).then(|| records::records(scope));
         let has_records = records.as_ref().is_some_and(|it| !it.rows.is_empty());
-        // The filter may be the id of a message whose record is gone.
+        // The filter may be a message id that the records no longer have.
         let finds_no_row = [&report.by_user, &report.by_client]
             .iter()
             .all(|rows| scope.filter.groups(rows).is_empty())

@@ -47,7 +47,7 @@ impl PageQuestion {
         Self { query, details }
     }
 
-    /// The searches in the records: for the filter, and for the client whose details are open.
+    /// The searches in the records: for the filter, and for the client in the open details.
     pub(super) fn searches(&self) -> [Option<String>; 2] {
         let client = self.details.as_ref();
         let client = client.filter(|row| row.details == RowKind::Client);

@@ -32,7 +32,6 @@ export type Attention = {
   client_row?: number;
   summary: string;
   detail: string;
-  brief?: string;
   waiting_bytes?: number;
   count: number;
   age_seconds?: number;

@@ -5,7 +5,6 @@ use serde::Serialize;
 
 use super::answer::Tab;
 use super::blocks::{ALL, Block, Card, capitalized, note, nothing, paragraph, table};
-use crate::tools::report::marks::SAMPLED;
 use crate::tools::shared::rich::Text;
 use crate::tools::top::filter::TrafficTable;
 use crate::tools::top::headings::{AGO, OVER_IN_WORDS, WHAT};
@@ -54,7 +53,11 @@ pub(super) fn traffic(overview: &TableScope<'_>) -> Vec<TrafficChoice> {
     };
 
     let listing = addresses::addresses(scope, Sort::Bytes);
-    let mut addresses = of_names(TrafficTable::Addresses, listing, Some(address_note(scope)));
+    let mut addresses = of_names(
+        TrafficTable::Addresses,
+        listing,
+        Some(addresses::address_note(scope)),
+    );
     if query.direction == Direction::ToClient {
         let why = Text::of("Addresses are listed only for messages that clients send. ");
         addresses.card.blocks = vec![paragraph(
@@ -96,11 +99,6 @@ pub(super) fn introduced(
     Some(blocks)
 }
 
-pub(super) fn address_note(scope: &TableScope<'_>) -> Text {
-    let rest = format!(" are estimates, and the other figures count since the start. {SAMPLED}");
-    Text::of("The messages and bytes ") + scope.within(Span::Hour) + rest
-}
-
 pub(super) fn refusals(scope: &TableScope<'_>) -> Vec<Card> {
     let report = scope.report;
     let mut senders = attention::attention(scope);
@@ -115,7 +113,9 @@ pub(super) fn refusals(scope: &TableScope<'_>) -> Vec<Card> {
     let has_records = !records.rows.is_empty();
     cards.push(record_card(records, "Records", MAX_RECORDS));
 
-    let sums = refusal_table(problems::oversized(scope), "Refusals", ALL);
+    let mut newest_first = problems::oversized(scope);
+    newest_first.sorted_by = Some(AGO);
+    let sums = table(newest_first, "Refusals", ALL);
     // An id finds nothing but its record.
     if sums.is_some() || !has_records {
         let none = || {
@@ -130,16 +130,6 @@ pub(super) fn refusals(scope: &TableScope<'_>) -> Vec<Card> {
         cards.push(card.remarking(unlisted(scope, report.unlisted_oversized, "more message")));
     }
     cards
-}
-
-/// The newest come first.
-pub(super) fn refusal_table(
-    mut listing: Listing<'_>,
-    label: &str,
-    most: usize,
-) -> Option<Vec<Block>> {
-    listing.sorted_by = Some(AGO);
-    table(listing, label, most)
 }
 
 /// The records, and which ones may be missing.

@@ -10,7 +10,8 @@ use crate::tools::shared::rich::{Emphasis, RowKind, Run, Text, quiet};
 use crate::tools::shared::text::count;
 use crate::tools::top::headings::{BYTE_RATE, CLIENT, MESSAGE_RATE, USER};
 use crate::tools::top::query::Measure;
-use crate::tools::top::tables::{TableScope, timeline};
+use crate::tools::top::tables::TableScope;
+use crate::tools::top::tables::timeline::{self, peak, rate_text, total};
 
 #[derive(Debug, Serialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
@@ -68,18 +69,8 @@ impl Timeline {
     pub(super) fn new(scope: &TableScope<'_>) -> Option<Self> {
         let (query, measure) = (scope.query, scope.query.measure());
         let slots = query.span.of(scope.report.timeline.as_ref()?);
-        // In a younger slot, one message would look like a flood.
-        let scaled = |slot: &SlotReport, load: u64| {
-            load as f64 / slot.seconds.max(MIN_SCALED_SECONDS) as f64
-        };
-        let totals = slots.iter().map(|slot| scaled(slot, total(scope, slot)));
-        let highest = totals.fold(0.0, f64::max);
-        let weights = slots
-            .iter()
-            .map(|slot| scaled(slot, matching_load(scope, slot)));
-        let (peak, weight) = weights
-            .enumerate()
-            .max_by(|(_, one), (_, other)| one.total_cmp(other))?;
+        let (_, highest) = peak(slots, |slot| total(scope, slot))?;
+        let (peak, weight) = peak(slots, |slot| matching_load(scope, slot))?;
 
         let step = grid_step(measure, highest);
         let lines = (highest.max(2.0) / step as f64).ceil() as u64;
@@ -147,11 +138,7 @@ impl Bar {
             Text::of(", ") + Text::of(words).marked(Emphasis::Alarm)
         });
 
-        let rate = slot.rate(total(scope, slot));
-        let rate = query.measure().pick(
-            notation.byte_rate(rate),
-            notation.message_rate(rate) + " msg/s",
-        );
+        let rate = rate_text(scope, slot.rate(total(scope, slot)));
         let minute = Text::of(Run::Minute {
             minute: slot.began_at,
         });
@@ -236,15 +223,8 @@ fn peak_remark(scope: &TableScope<'_>) -> Text {
     quiet(format!(" (the peak {minutes}-minute average{rest})"))
 }
 
-fn total(scope: &TableScope<'_>, slot: &SlotReport) -> u64 {
-    scope
-        .query
-        .measure()
-        .of(slot.forwarded(scope.query.direction))
-}
-
 fn load(scope: &TableScope<'_>, busy: &BusyReport) -> u64 {
-    scope.query.measure().pick(busy.bytes, busy.messages)
+    scope.query.measure().of(busy.load())
 }
 
 /// The kept users of a slot, or its clients on a site without users.
@@ -281,6 +261,5 @@ fn grid_step(measure: Measure, highest: f64) -> u64 {
     measure.pick(least.next_power_of_two(), decade * decimal.unwrap_or(10))
 }
 
-const MIN_SCALED_SECONDS: u64 = 10;
 /// As many as the style has.
 const COLOURS: usize = 4;

@@ -11,7 +11,7 @@ use unicode_width::UnicodeWidthStr;
 use super::grid::shortened;
 use crate::tools::report::timeline::SlotReport;
 use crate::tools::shared::text::printable;
-use crate::tools::top::tables::timeline::{ago, leader};
+use crate::tools::top::tables::timeline::{ago, leader, peak, rate_text, total};
 use crate::tools::top::tables::{TableScope, UNAVAILABLE, traffic};
 
 /// The lines that the chart takes of those of a view.
@@ -62,8 +62,7 @@ fn draw_bars(
     area: Rect,
     buffer: &mut Buffer,
 ) {
-    let rates = slots.iter().map(|slot| settled_rate(scope, slot));
-    let highest = rates.fold(0.0, f64::max);
+    let (_, highest) = peak(slots, |slot| total(scope, slot)).unwrap_or_default();
     let [scale, plot] = Layout::horizontal([Length(SCALE_WIDTH), Fill(1)])
         .spacing(1)
         .areas(area);
@@ -85,7 +84,7 @@ fn draw_bars(
     let steps = u64::from(bars.height) * 8;
     let heights = columns.map(|own| {
         let rate = own
-            .map(|slot| slot.rate(load(scope, slot)))
+            .map(|slot| slot.rate(total(scope, slot)))
             .fold(0.0, f64::max);
         ((rate / highest.max(f64::MIN_POSITIVE)).min(1.0) * steps as f64).ceil() as u64
     });
@@ -173,12 +172,10 @@ fn caption(scope: &TableScope<'_>, slots: &[SlotReport], width: u16) -> Line<'st
         line += format!("All {} {bytes}, {messages} msg/s", query.verb()).bold();
     }
 
-    let active = slots.iter().filter(|slot| load(scope, slot) > 0);
-    if let Some(peak) =
-        active.max_by(|a, b| settled_rate(scope, a).total_cmp(&settled_rate(scope, b)))
-    {
+    let highest = peak(slots, |slot| total(scope, slot)).filter(|(_, rate)| *rate > 0.0);
+    if let Some(peak) = highest.and_then(|(at, _)| slots.get(at)) {
         // The current rate covers ten seconds, so it may be above the peak.
-        let rate = rate_text(scope, peak.rate(load(scope, peak)));
+        let rate = rate_text(scope, peak.rate(total(scope, peak)));
         let minutes = slot_minutes(scope);
         let words = format!("{GAP}peak {rate} ({minutes}m average)");
         if line.width() + words.width() > width.into() {
@@ -201,32 +198,10 @@ fn caption(scope: &TableScope<'_>, slots: &[SlotReport], width: u16) -> Line<'st
     line
 }
 
-fn rate_text(scope: &TableScope<'_>, rate: f64) -> String {
-    let messages = format!("{} msg/s", scope.notation.message_rate(rate));
-    scope
-        .query
-        .measure()
-        .pick(scope.notation.byte_rate(rate), messages)
-}
-
 fn slot_minutes(scope: &TableScope<'_>) -> usize {
     scope.query.span.slot_seconds() as usize / 60
 }
 
-fn load(scope: &TableScope<'_>, slot: &SlotReport) -> u64 {
-    scope
-        .query
-        .measure()
-        .of(slot.forwarded(scope.query.direction))
-}
-
-/// The rate that decides the scale and the peak.
-fn settled_rate(scope: &TableScope<'_>, slot: &SlotReport) -> f64 {
-    load(scope, slot) as f64 / slot.seconds.max(MIN_SCALED_SECONDS) as f64
-}
-
-/// In a younger slot, one message would look like a flood.
-const MIN_SCALED_SECONDS: u64 = 10;
 /// A young sizegate has few slots. The chart has room for at least so many, as on the page.
 const MIN_SLOTS: usize = 15;
 /// As wide as `123.4k msg/s`.

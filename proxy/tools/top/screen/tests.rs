@@ -363,18 +363,63 @@ fn the_details_of_a_client_explain_its_vanished_message() {
         "↓\n",
         &[
             "Client id sensor-0777",
-            "SENT: limit 1Mi, set by --max-message-size",
+            "SENT Limit 1Mi, set by --max-message-size",
             "2Mi, 200% of the limit, 20s ago, to dump",
             "With MQTT 5.0 or AMQP 1.0",
             "may hold back",
-            "PROBLEMS: none",
         ],
     );
-    desk.expect("⇲", &["1 refused, 2Mi, to dump, limit 1Mi", "!several"]);
+    desk.expect(
+        "⇲",
+        &[
+            "PROBLEMS: none",
+            "1 refused, 2Mi, to dump, limit 1Mi",
+            "!several",
+        ],
+    );
     desk.expect("\x1b", &["Filter: 0777"]);
     desk.expect("/0001\n", &["!refused"]);
     desk.expect("\n", &["Client id sensor-0001"]);
     desk.expect("⇲", &["over their limit: none"]);
+}
+
+#[test]
+fn the_details_of_users_addresses_and_rules_list_their_own_refusals_and_members() {
+    let refusal = "20s ago 2 refused: 2Mi to dump; sensor (several clients); limit 1Mi, set by --max-message-size";
+    let details = |keys: &str, parts: &[&str]| {
+        let mut desk = Desk::new(shop());
+        desk.size = (100, 50);
+        desk.expect(keys, parts);
+    };
+
+    // The filter finds only one client, but the details of its user list all.
+    let clients = [
+        "sensor › sensor-0001 from 10.0.0.1, 500B/s now, 9.8Ki sent, largest 10 sensor",
+        "sensor › sensor-0776 from 10.0.0.1, 2Mi sent, largest 2Mi, 200% of its limit",
+    ];
+    details("3/0777\n\n", &[refusal, clients[0], clients[1], "!camera"]);
+    details(
+        "4/dump\n\n",
+        &[
+            refusal,
+            "Address dump Users sensor",
+            "Over 2",
+            "are estimates",
+        ],
+    );
+
+    // A rule has its own direction, and the largest share comes first.
+    let shares = "200% of its limit camera from 10.0.0.1";
+    details("r6\n", &[refusal, shares, "!search"]);
+    details(
+        "6↓\n",
+        &[
+            "Rule --limit vhost:shop=20MB",
+            "search from",
+            "!sensor",
+            "none listed",
+        ],
+    );
 }
 
 #[test]

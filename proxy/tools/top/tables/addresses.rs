@@ -6,6 +6,7 @@ use super::peak::Peak;
 use super::traffic::without_own_row;
 use super::{Listing, Notation, Row, Subject, TableScope, Tone, cell, listed, rule_cell};
 use crate::tools::report::AddressReport;
+use crate::tools::report::marks::SAMPLED;
 use crate::tools::report::wanted::Match;
 use crate::tools::shared::rich::{RowKind, Text};
 use crate::tools::shared::text::Heading;
@@ -25,44 +26,9 @@ pub(crate) fn addresses<'a>(scope: &TableScope<'a>, sort: Sort) -> Listing<'a> {
     kept.sort_by_cached_key(|entry| Reverse((quality(entry) == Match::Exact, order(entry))));
     let matches = Vec::from_iter(kept.iter().map(|entry| quality(entry)));
 
-    let rows = kept.into_iter().map(|entry| {
-        let notation = scope.notation;
-        let sampled = || notation.bound(entry.largest_is_lower_bound);
-        let peak = Peak::of_address(entry);
-        let senders = entry.senders.iter().map(|client| scope.name(client));
-        let over = notation.bound(entry.is_lower_bound) + notation.over(entry.over_limit);
-        let mut cells = vec![
-            cell(ADDRESS, RowKind::Address.link(&entry.address)),
-            cell(USERS, listed(&entry.users)),
-            cell(SENDERS, Text::joined(senders, ", ")),
-            cell(LARGEST, sampled() + peak.largest(notation)).by(entry.largest),
-            scope.limit(entry.limit),
-            peak.share(notation, sampled()),
-            rule_cell(&entry.rule),
-            cell(OVER, over).by(entry.over_limit),
-        ];
-        if has_estimates {
-            let [messages, bytes] = match entry.load {
-                None => [notation.none(), notation.none()],
-                // Scripts read the numbers.
-                Some(_) if entry.is_quiet && notation != Notation::Printed => {
-                    [notation.pick("<1%", "< 1 %"); 2].map(str::to_owned)
-                }
-                Some(load) => [
-                    notation.estimated_count(load.messages),
-                    notation.estimated_bytes(load.bytes),
-                ],
-            };
-            cells.push(cell(ESTIMATED_MESSAGES, messages).by(entry.load.map(|it| it.messages)));
-            cells.push(cell(ESTIMATED_BYTES, bytes).by(entry.load.map(|it| it.bytes)));
-        }
-        cells.extend(scope.vhosts(&entry.vhosts));
-
-        let tone = Tone::of(entry.over_limit);
-        Row {
-            is_exact: quality(entry) == Match::Exact,
-            ..Row::new(&entry.address, Subject::Address(entry), tone, cells)
-        }
+    let rows = kept.into_iter().map(|entry| Row {
+        is_exact: quality(entry) == Match::Exact,
+        ..address_row(scope, entry, has_estimates)
     });
 
     Listing {
@@ -105,6 +71,53 @@ pub(crate) fn addresses<'a>(scope: &TableScope<'a>, sort: Sort) -> Listing<'a> {
         total: None,
         rows: rows.collect(),
     }
+}
+
+pub(super) fn address_row<'a>(
+    scope: &TableScope<'a>,
+    entry: &'a AddressReport,
+    has_estimates: bool,
+) -> Row<'a> {
+    let notation = scope.notation;
+    let sampled = || notation.bound(entry.largest_is_lower_bound);
+    let peak = Peak::of_address(entry);
+    let senders = entry.senders.iter().map(|client| scope.name(client));
+    let over = notation.bound(entry.is_lower_bound) + notation.over(entry.over_limit);
+    let mut cells = vec![
+        cell(ADDRESS, RowKind::Address.link(&entry.address)),
+        cell(USERS, listed(&entry.users)),
+        cell(SENDERS, Text::joined(senders, ", ")),
+        cell(LARGEST, sampled() + peak.largest(notation)).by(entry.largest),
+        scope.limit(entry.limit),
+        peak.share(notation, sampled()),
+        rule_cell(&entry.rule),
+        cell(OVER, over).by(entry.over_limit),
+    ];
+    if has_estimates {
+        let [messages, bytes] = match entry.load {
+            None => [notation.none(), notation.none()],
+            // Scripts read the numbers.
+            Some(_) if entry.is_quiet && notation != Notation::Printed => {
+                [notation.pick("<1%", "< 1 %"); 2].map(str::to_owned)
+            }
+            Some(load) => [
+                notation.estimated_count(load.messages),
+                notation.estimated_bytes(load.bytes),
+            ],
+        };
+        cells.push(cell(ESTIMATED_MESSAGES, messages).by(entry.load.map(|it| it.messages)));
+        cells.push(cell(ESTIMATED_BYTES, bytes).by(entry.load.map(|it| it.bytes)));
+    }
+    cells.extend(scope.vhosts(&entry.vhosts));
+
+    let tone = Tone::of(entry.over_limit);
+    Row::new(&entry.address, Subject::Address(entry), tone, cells)
+}
+
+/// Says how exact the figures of a running sizegate are.
+pub(crate) fn address_note(scope: &TableScope<'_>) -> Text {
+    let rest = format!(" are estimates, and the other figures count since the start. {SAMPLED}");
+    Text::of("The messages and bytes ") + scope.within(Span::Hour) + rest
 }
 
 /// The column by which addresses are sorted, its words in the title, and its figure.

@@ -1,7 +1,5 @@
 //! The table of what needs attention.
 
-use policy::RuleLabel;
-
 use super::{Listing, Row, Subject, TableScope, Tone, cell, rule_cell, with_mark};
 use crate::services::traffic::{Outdated, Recency};
 use crate::tools::report::attention::{
@@ -45,10 +43,6 @@ pub(crate) fn attention<'a>(scope: &TableScope<'a>) -> Listing<'a> {
         let notation = scope.notation;
         let (parts, opens) = (vec![name.to_owned()], opened(scope, entry).map(Box::new));
         let several = quiet(entry.several_clients.then_some(SEVERAL));
-        let detail = match notation.is_page() {
-            true => sentence(scope, entry),
-            false => entry.brief.as_ref().unwrap_or(&entry.detail).clone(),
-        };
         let colour = match entry.severity {
             _ if entry.recency == Recency::Ended => Emphasis::Quiet,
             Severity::Alarm => Emphasis::Alarm,
@@ -61,11 +55,9 @@ pub(crate) fn attention<'a>(scope: &TableScope<'a>) -> Listing<'a> {
                 Some(seconds) => scope.ago_or_for(&entry.summary, seconds),
                 None => cell(AGO, notation.none()).by(u64::MAX),
             },
-            cell(DETAIL, with_mark(detail, entry.outdated)),
+            cell(DETAIL, with_mark(detail(scope, entry), entry.outdated)),
         ];
-        if notation.is_page()
-            && let (Some(SizeAndLimit { size, limit }), Some(rule)) = (&entry.largest, &entry.rule)
-        {
+        if let (Some(SizeAndLimit { size, limit }), Some(rule)) = (&entry.largest, &entry.rule) {
             let size = cell(SIZE, notation.size(*size, *limit)).by(*size);
             let mut rule = rule_cell(rule);
             let change = entry.outdated.filter(|mark| *mark != Outdated::Ended);
@@ -122,42 +114,32 @@ fn opened(scope: &TableScope<'_>, entry: &Attention) -> Option<Named> {
     }
 }
 
-/// The page has room for a sentence with the address. A long one is cut, so the size and the limit come first.
-fn sentence(scope: &TableScope<'_>, entry: &Attention) -> String {
-    let notation = scope.notation;
+/// A narrow screen cuts off the end, so the figures come first, as in `2.9Mi > 1Mi (default); to roof/dump`.
+fn detail(scope: &TableScope<'_>, entry: &Attention) -> Text {
+    let (report, notation) = (scope.report, scope.notation);
     let (Some(SizeAndLimit { size, limit }), Some(rule)) = (&entry.largest, &entry.rule) else {
-        return match entry.waiting_bytes {
-            Some(waiting) => format!("{} waiting; {}", notation.bytes(waiting), entry.detail),
-            None => entry.detail.clone(),
-        };
-    };
-    let size = notation.beside(*size, *limit);
-    let source = |rule: &RuleLabel| match rule.is_default_size() {
-        true => "the default".to_owned(),
-        false => without_flag(rule).to_owned(),
+        let backlog = scope.backlog(entry.waiting_bytes);
+        return Text::joined([backlog.as_ref(), Some(&entry.detail)], "; ");
     };
 
-    // The rule of the largest message does not explain what is refused now.
-    let latest = linked(&scope.report.oversized, &entry.refusals).next();
-    let latest = latest.map(|it| &it.message);
-    if let Some(latest) = latest.filter(|it| (&it.rule, &it.limit) != (rule, limit)) {
-        let (limit, source) = (notation.limit(latest.limit), source(&latest.rule));
-        return format!("up to {size}; the latest exceeded {limit}, set by {source}");
+    let relation = if size > limit { ">" } else { "of" };
+    let (size, limit) = (notation.beside(*size, *limit), notation.limit(*limit));
+    let figures = Text::of(format!("{size} {relation} {limit}"));
+    if let Some(remark) = entry.other_limit(report, |it| notation.limit(it)) {
+        return figures + "; " + remark;
     }
 
-    let bound = if entry.count > 1 { "up to " } else { "" };
-    let limit = notation.limit(*limit);
-    let mut text = match rule.is_default_size() {
-        true => format!("{bound}{size}; the default is {limit}"),
-        false => format!(
-            "{bound}{size}; the limit is {limit}, set by {}",
-            source(rule)
-        ),
+    let origin = match entry.row {
+        // The rule is the row's name.
+        Some(RowIndex::Rules(_)) => None,
+        _ if rule.is_default_size() => Some("default"),
+        _ => Some(without_flag(rule)),
     };
-    if let Some(latest) = latest.filter(|it| !it.address.is_empty()) {
+    let latest = entry.latest(report).filter(|it| !it.address.is_empty());
+    let address = latest.map(|latest| {
         let has_one_address = entry.refusals.len() == 1 && latest.messages == entry.count;
         let which = if has_one_address { "" } else { "the latest " };
-        text += &format!("; {which}to {}", latest.address);
-    }
-    text
+        format!("; {which}to {}", latest.address)
+    });
+    figures + origin.map(|it| format!(" ({it})")) + address
 }

@@ -16,42 +16,7 @@ pub(crate) fn rules<'a>(scope: &TableScope<'a>) -> Listing<'a> {
         .rules
         .iter()
         .filter(|it| !it.is_duplicate && scope.filter.keeps(&it.found_by));
-    let rows = kept.map(|rule| {
-        let tone = match rule.refused.messages + rule.would_refuse.messages {
-            0 if rule.mark.is_some() || !rule.throttled.is_empty() => Tone::Warning,
-            over_limit => Tone::of(over_limit),
-        };
-        let notation = scope.notation;
-        let largest = match rule.largest {
-            0 => notation.none().into(),
-            size => {
-                notation.bound(rule.largest_is_lower_bound)
-                    + notation.dated(size, rule.limit, rule.largest_age_seconds)
-            }
-        };
-        let mut limit = scope.limit(rule.limit);
-        if let Some(amount) = &rule.amount {
-            limit.text = amount.into();
-        }
-        let over_limit = rule.refused.messages + rule.would_refuse.messages;
-        let events = over_limit + rule.throttled.values().sum::<u64>();
-        let mut cells = vec![
-            rule_cell(&rule.rule),
-            limit,
-            cell(LARGEST, largest).by(rule.largest),
-            cell(APPLIED, &rule.applied),
-            cell(OVER_IN_WORDS, over(notation, rule)).by(events),
-        ];
-        if notation.is_page() {
-            let (urgency, warning) = match rule.mark {
-                None => (0, ""),
-                Some(Mark::Near) => (1, "a message came close to this limit"),
-                Some(Mark::TooLow) => (2, "too low for a recent message"),
-            };
-            cells.push(cell(WARNING, strong(Emphasis::Warning, warning)).by(urgency));
-        }
-        Row::new((&rule.rule, &rule.kind), Subject::Rule(rule), tone, cells)
-    });
+    let rows = kept.map(|rule| rule_row(scope, rule));
 
     let mut title = "RULES".to_owned();
     if !report.sources.is_empty() {
@@ -80,6 +45,41 @@ pub(crate) fn rules<'a>(scope: &TableScope<'a>) -> Listing<'a> {
         total: None,
         rows: rows.collect(),
     }
+}
+
+pub(super) fn rule_row<'a>(scope: &TableScope<'a>, rule: &'a RuleReport) -> Row<'a> {
+    let tone = match rule.refused.messages + rule.would_refuse.messages {
+        0 if rule.mark.is_some() || !rule.throttled.is_empty() => Tone::Warning,
+        over_limit => Tone::of(over_limit),
+    };
+    let notation = scope.notation;
+    let largest = match rule.largest {
+        0 => notation.none().into(),
+        size => {
+            notation.bound(rule.largest_is_lower_bound)
+                + notation.dated(size, rule.limit, rule.largest_age_seconds)
+        }
+    };
+    let mut limit = scope.limit(rule.limit);
+    if let Some(amount) = &rule.amount {
+        limit.text = amount.into();
+    }
+    let over_limit = rule.refused.messages + rule.would_refuse.messages;
+    let events = over_limit + rule.throttled.values().sum::<u64>();
+    let (urgency, warning) = match rule.mark {
+        None => (0, ""),
+        Some(Mark::Near) => (1, "a message came close to this limit"),
+        Some(Mark::TooLow) => (2, "too low for a recent message"),
+    };
+    let cells = [
+        rule_cell(&rule.rule),
+        limit,
+        cell(LARGEST, largest).by(rule.largest),
+        cell(APPLIED, &rule.applied),
+        cell(OVER_IN_WORDS, over(notation, rule)).by(events),
+        cell(WARNING, strong(Emphasis::Warning, warning)).by(urgency),
+    ];
+    Row::new((&rule.rule, &rule.kind), Subject::Rule(rule), tone, cells)
 }
 
 fn over(notation: Notation, rule: &RuleReport) -> Text {

@@ -5,10 +5,11 @@
 
 pub(super) mod addresses;
 pub(super) mod attention;
+pub(super) mod details;
 pub(super) mod limits;
 mod names;
 mod notation;
-pub(super) mod peak;
+mod peak;
 pub(super) mod problems;
 pub(super) mod profile;
 pub(super) mod records;
@@ -83,7 +84,7 @@ impl<'a> Row<'a> {
         }
     }
 
-    fn find(&self, heading: Heading) -> Option<&Cell> {
+    pub(super) fn find(&self, heading: Heading) -> Option<&Cell> {
         self.cells.iter().find(|cell| cell.heading == heading)
     }
 
@@ -261,6 +262,11 @@ impl<'a> TableScope<'a> {
             true => cell(AGO, format!("for {}", self.notation.duration(seconds))).by(seconds),
             false => self.ago(seconds),
         }
+    }
+
+    /// The bytes that wait for a rate. Scripts compare the text of a problem, so only the views add these.
+    fn backlog(&self, waiting: Option<u64>) -> Option<String> {
+        waiting.map(|it| format!("{} waiting", self.notation.bytes(it)))
     }
 
     /// A figure that some rows lack.

@@ -6,7 +6,7 @@ use crate::tools::report::{AddressReport, GroupDirection};
 use crate::tools::shared::rich::{Run, Text, quiet};
 use crate::tools::top::headings::SHARE;
 
-pub(crate) struct Peak {
+pub(super) struct Peak {
     pub(super) size: u64,
     pub(super) age_seconds: Option<u64>,
     pub(super) limit: u64,
@@ -25,7 +25,7 @@ impl Peak {
         }
     }
 
-    pub(crate) fn of_address(entry: &AddressReport) -> Self {
+    pub(super) fn of_address(entry: &AddressReport) -> Self {
         Self {
             size: entry.largest,
             age_seconds: entry.largest_age_seconds,
@@ -43,7 +43,7 @@ impl Peak {
     }
 
     /// The size, its share and its age, for details.
-    pub(crate) fn in_words(&self, notation: Notation) -> Text {
+    pub(super) fn in_words(&self, notation: Notation) -> Text {
         // The rounded size does not say by how much a limit must rise.
         let is_exact = notation.is_page() && self.size >= 1_000;
         let exact = is_exact.then(|| format!(" ({} bytes)", notation.count(self.size)));

@@ -7,7 +7,7 @@ use super::{Listing, Notation, Row, Subject, TableScope, Tone, cell, rule_cell, 
 use crate::services::traffic::{Outdated, ProblemReport, Recency};
 use crate::tools::report::OversizedReport;
 use crate::tools::shared::rich::{RowKind, Text, quiet};
-use crate::tools::shared::text::{AFTER_USER, count, with_backlog, with_hint};
+use crate::tools::shared::text::{AFTER_USER, count, with_hint};
 use crate::tools::top::headings::*;
 use crate::tools::top::query::Span;
 
@@ -115,7 +115,7 @@ pub(crate) fn these_problems<'a>(
 }
 
 /// The user and the client id of a problem, or else their numbers. A terminal adds the IP address.
-pub(crate) fn client_names(scope: &TableScope<'_>, problem: &ProblemReport) -> Text {
+fn client_names(scope: &TableScope<'_>, problem: &ProblemReport) -> Text {
     if let Some(who) = &problem.who {
         return who.into();
     }
@@ -152,9 +152,11 @@ pub(crate) fn client_names(scope: &TableScope<'_>, problem: &ProblemReport) -> T
     Text::joined([names, peer.map(|peer| peer.to_string()).into()], " ")
 }
 
-pub(crate) fn problem_detail(scope: &TableScope<'_>, problem: &ProblemReport) -> Text {
-    let waiting = problem.waiting_bytes.map(|it| scope.notation.bytes(it));
-    let mut text = with_backlog(&with_hint(problem), waiting);
+fn problem_detail(scope: &TableScope<'_>, problem: &ProblemReport) -> Text {
+    let mut text = with_hint(problem);
+    if let Some(waiting) = scope.backlog(problem.waiting_bytes) {
+        text += &format!("; {waiting}");
+    }
     // With several addresses, the column of the client has only their number.
     if let (Some(2..), Some(peer)) = (problem.peer_count, problem.peer) {
         text += &format!("; latest from {peer}");
@@ -262,8 +264,9 @@ fn kept_oversized<'a>(scope: &TableScope<'a>) -> impl Iterator<Item = &'a Oversi
         .filter(|entry| scope.filter.keeps(&entry.found_by))
 }
 
-pub(crate) fn result(notation: Notation, entry: &OversizedReport) -> String {
-    let is_delivery = notation.is_page() && entry.message.way() == Direction::ToClient;
+fn result(notation: Notation, entry: &OversizedReport) -> String {
+    // Scripts compare the words of `--once`.
+    let is_delivery = notation != Notation::Printed && entry.message.way() == Direction::ToClient;
     let subject = if is_delivery { "delivery " } else { "" };
     let result = match (entry.dry_run, entry.message.is_repeated) {
         (true, _) => notation.pick("dry run", "forwarded in dry run"),

@@ -1,5 +1,6 @@
 //! The names, the selector and the traffic of one user or client, with which its details begin.
 
+use super::details::{Fact, Part, Title};
 use super::peak::Peak;
 use super::{TableScope, UNAVAILABLE};
 use crate::services::traffic::Count;
@@ -9,15 +10,7 @@ use crate::tools::shared::rich::{RowKind, Text};
 use crate::tools::top::headings::{FROM, LARGEST, LIMIT, NOW, RECEIVED, SENT, USER, VHOST};
 use crate::tools::top::query::Span;
 
-pub(crate) enum Line {
-    Title(Text),
-    /// An empty one is left out.
-    Fact(&'static str, Text),
-    /// A text to copy, and sentences about its use.
-    Selector(String, Vec<&'static str>),
-}
-
-pub(crate) fn profile(scope: &TableScope<'_>, group: &GroupReport) -> Vec<Line> {
+pub(crate) fn profile<'a>(scope: &TableScope<'_>, group: &GroupReport) -> Vec<Part<'a>> {
     let notation = scope.notation;
     let connections = group.connections;
     let logins = group.logins.map(|logins| {
@@ -37,71 +30,58 @@ pub(crate) fn profile(scope: &TableScope<'_>, group: &GroupReport) -> Vec<Line> 
     });
     let denial = group.denied_by.as_ref().map(|it| RowKind::Rule.link(it));
 
-    let mut lines = vec![
-        Line::Fact(USER.name, user.unwrap_or_else(|| "none".into())),
-        Line::Fact("Client id", group.client.as_ref().into()),
-        Line::Fact(VHOST.name, Text::joined(&group.vhosts, ", ")),
-        Line::Fact(FROM.name, Text::joined(origin, ", ")),
-        Line::Fact("Denied by", denial.into()),
+    let mut facts = vec![
+        Fact::Named(USER.name, user.unwrap_or_else(|| "none".into())),
+        Fact::Named("Client id", group.client.as_ref().into()),
+        Fact::Named(VHOST.name, Text::joined(&group.vhosts, ", ")),
+        Fact::Named(FROM.name, Text::joined(origin, ", ")),
+        Fact::Named("Denied by", denial.into()),
     ];
-    lines.extend(selector(group));
+    facts.extend(selector(group));
     let incomplete = group.is_lower_bound.day.then_some(INCOMPLETE);
-    lines.push(Line::Fact("Incomplete", incomplete.into()));
+    facts.push(Fact::Named("Incomplete", incomplete.into()));
 
-    lines.extend(way(scope, SENT.name, &group.sent));
+    let (title, mut sent) = way(scope, SENT.name, &group.sent);
     let unseen = group.may_withhold.then_some(UNSEEN);
-    lines.push(Line::Fact("Unseen", unseen.into()));
-    lines.extend(way(scope, RECEIVED.name, &group.received));
-    lines
+    sent.push(Fact::Named("Unseen", unseen.into()));
+    let received = way(scope, RECEIVED.name, &group.received);
+    vec![Part::Facts(facts), Part::Ways([(title, sent), received])]
 }
 
-fn selector(group: &GroupReport) -> Option<Line> {
+fn selector(group: &GroupReport) -> Option<Fact> {
     Some(match group.selector.as_ref()? {
         RowSelector::Selector(text) => {
             let mut uses =
                 vec!["for --limit SELECTOR=SIZE, --rate SELECTOR=RATE or --deny SELECTOR"];
             uses.extend(group.client.is_none().then_some(ALL_CLIENTS));
-            Line::Selector(text.clone(), uses)
+            Fact::Selector(text.clone(), uses)
         }
         RowSelector::NoSelector(why) => {
-            Line::Fact(SELECTOR, format!("None. {why} {INSTEAD}").into())
+            Fact::Named(SELECTOR, format!("None. {why} {INSTEAD}").into())
         }
     })
 }
 
-fn way(scope: &TableScope<'_>, title: &str, way: &GroupDirection) -> Vec<Line> {
+fn way(scope: &TableScope<'_>, name: &'static str, way: &GroupDirection) -> (Title, Vec<Fact>) {
     let notation = scope.notation;
-    let title = Text::of(notation.pick(title.to_uppercase(), title.to_owned()));
     let limit = match way.traffic.limit {
-        0 => Text::of(notation.pick("no limit", "none")),
+        0 => Text::of("none"),
         limit => {
-            let limit = format!(
-                "{}{}, set by ",
-                notation.pick("limit ", ""),
-                notation.limit(limit)
-            );
-            Text::of(limit) + RowKind::Rule.link(&way.traffic.rule)
+            Text::of(notation.limit(limit)) + ", set by " + RowKind::Rule.link(&way.traffic.rule)
         }
     };
-    let is_idle = way.largest == 0 && way.traffic.latest.day.messages == 0;
-    let title = title + is_idle.then_some(": nothing");
-    // A terminal saves a line.
-    let mut lines = match notation.is_page() {
-        true => vec![Line::Title(title), Line::Fact(LIMIT.name, limit)],
-        false if is_idle => vec![Line::Title(title + "; " + limit)],
-        false => vec![Line::Title(title + ": " + limit)],
-    };
-    if is_idle {
-        return lines;
+    let mut facts = vec![Fact::Named(LIMIT.name, limit)];
+    if way.largest == 0 && way.traffic.latest.day.messages == 0 {
+        return (Title(name, ": nothing".into()), facts);
     }
 
     let peak = Peak::of_way(way);
     let address = way.largest_address.as_ref().map(|it| format!(", to {it}"));
-    lines.push(Line::Fact(LARGEST.name, peak.in_words(notation) + address));
+    facts.push(Fact::Named(LARGEST.name, peak.in_words(notation) + address));
     let now = way
         .now
         .map(|it| rates(scope, it.bytes_per_second, it.messages_per_second));
-    lines.push(Line::Fact(
+    facts.push(Fact::Named(
         NOW.name,
         now.as_deref().unwrap_or(UNAVAILABLE).into(),
     ));
@@ -112,12 +92,12 @@ fn way(scope: &TableScope<'_>, title: &str, way: &GroupDirection) -> Vec<Line> {
         let text = Text::of(sums(scope, span.of(&way.traffic.latest))) + peak;
         if scope.is_cut(span) {
             // A longer span would repeat these figures.
-            lines.push(Line::Fact("In all", text + "; " + scope.covered(span)));
+            facts.push(Fact::Named("In all", text + "; " + scope.covered(span)));
             break;
         }
-        lines.push(Line::Fact(label, text));
+        facts.push(Fact::Named(label, text));
     }
-    lines
+    (Title(name, Text::default()), facts)
 }
 
 pub(crate) fn sums(scope: &TableScope<'_>, sums: &Count) -> String {

@@ -62,7 +62,7 @@ pub(crate) fn filter_for(client: &Named) -> String {
 }
 
 /// The known records of one client. A sum for its user and an address may have the size of another client.
-pub(crate) fn known_of<'a>(scope: &TableScope<'a>, client: &Named) -> Option<KnownRecords<'a>> {
+pub(super) fn known_of<'a>(scope: &TableScope<'a>, client: &Named) -> Option<KnownRecords<'a>> {
     let mut known = known(scope, &filter_for(client))?;
     let has_name = !client.user.is_empty() || !client.id.is_empty();
     known.records.retain(|record| {
@@ -222,7 +222,7 @@ pub(crate) fn fields(record: &Record) -> impl Iterator<Item = (String, String)> 
     })
 }
 
-pub(crate) fn outcome(record: &Record) -> String {
+fn outcome(record: &Record) -> String {
     let is_delivery = record.context.direction == Direction::ToClient.as_str();
     let subject = if is_delivery { "delivery " } else { "" };
     let verb = match is_forwarded(record) {

@@ -110,7 +110,7 @@ pub(crate) fn busiest<'a>(scope: &TableScope<'a>, slot: &SlotReport) -> Vec<List
     let tables = tables.filter(|(heading, _)| scope.report.has_users || *heading == CLIENT);
 
     let listings = tables.map(|(heading, mut busy)| {
-        busy.sort_by_key(|it| Reverse(measure.pick(it.bytes, it.messages)));
+        busy.sort_by_key(|it| Reverse(measure.of(it.load())));
         let unknown = if heading == USER {
             lists.unattributed_to_users
         } else {
@@ -162,7 +162,7 @@ pub(crate) fn leader(
     clients: &[&BusyReport],
     measure: Measure,
 ) -> Option<String> {
-    let load = |busy: &BusyReport| measure.pick(busy.bytes, busy.messages);
+    let load = |busy: &BusyReport| measure.of(busy.load());
     let user = users.iter().min_by_key(|user| Reverse(load(user)));
     let clients = clients.iter().filter(|client| {
         user.is_none_or(
@@ -188,6 +188,30 @@ pub(crate) fn leader(
         true => format!("{name} (?)"),
         false => name.to_string(),
     })
+}
+
+/// The height of a slot's bar: what all clients have got through, in the chosen direction and measure.
+pub(crate) fn total(scope: &TableScope<'_>, slot: &SlotReport) -> u64 {
+    let query = scope.query;
+    query.measure().of(slot.forwarded(query.direction))
+}
+
+/// The index and the rate of the slot with the highest load for each second. That rate is also the top of the scale.
+pub(crate) fn peak(
+    slots: &[SlotReport],
+    load: impl Fn(&SlotReport) -> u64,
+) -> Option<(usize, f64)> {
+    let settled = |slot: &SlotReport| load(slot) as f64 / slot.seconds.max(MIN_SECONDS) as f64;
+    let rates = slots.iter().map(settled).enumerate();
+    rates.max_by(|(_, one), (_, other)| one.total_cmp(other))
+}
+
+/// A rate in the chosen measure, with its unit.
+pub(crate) fn rate_text(scope: &TableScope<'_>, rate: f64) -> String {
+    match scope.query.measure() {
+        Measure::Bytes => scope.notation.byte_rate(rate),
+        Measure::Messages => scope.notation.message_rate(rate) + " msg/s",
+    }
 }
 
 /// The share of a slot whose clients are unknown.
@@ -220,5 +244,7 @@ pub(crate) fn ago(slot: &SlotReport) -> String {
     }
 }
 
+/// In a younger slot, one message would look like a flood.
+const MIN_SECONDS: u64 = 10;
 /// A slot knows this many of the busiest by each measure.
 pub(crate) const RANKED: usize = 5;

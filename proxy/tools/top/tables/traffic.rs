@@ -261,11 +261,8 @@ fn group<'a>(
             received.bytes,
             notation.bytes(received.bytes).into(),
         ),
+        marked(REFUSED, denied.messages, notation.over(denied.messages)),
     ];
-    if notation.is_page() {
-        let refused = notation.over(denied.messages);
-        cells.push(marked(REFUSED, denied.messages, refused));
-    }
 
     if let Some(now) = way.now {
         let (bytes, messages) = (now.bytes_per_second, now.messages_per_second);
