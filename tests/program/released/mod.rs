@@ -1,6 +1,6 @@
 //! What the manual of the last release shows still works, and each version of a stored format still opens.
 //!
-//! `version_0_2_0` lists that release's command lines, metrics, log keys and JSON keys. Change or remove a line only
+//! `version_0_3_0` lists that release's command lines, metrics, log keys and JSON keys. Change or remove a line only
 //! together with an upgrade step in the changelog. `limits`, `snapshots` and `state` hold the stored files, which
 //! never change.
 
@@ -22,7 +22,7 @@ use crate::support::{
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/program/released");
 
 /// The folder with the lists of the last release.
-const RELEASE: &str = "version_0_2_0";
+const RELEASE: &str = "version_0_3_0";
 
 /// The lines of a list of the last release, without comments.
 fn lines(file: &str) -> Vec<String> {
@@ -202,6 +202,10 @@ fn released_metrics_keep_their_types_and_labels() {
     let certificates = Certificates::new();
     let flags = [
         "--max-message-size=2000",
+        "--listen",
+        "127.0.0.1:0",
+        "--listen",
+        "tls://127.0.0.1:0",
         "--tls-cert",
         "@server.crt",
         "--tls-key",
@@ -209,7 +213,13 @@ fn released_metrics_keep_their_types_and_labels() {
     ];
     let conversation = Conversation::start(&certificates.flags(&flags));
     conversation.sidecar.nth_line("certificate in force", 1);
-    let text = conversation.sidecar.get("/metrics").1;
+    // One metric has a series only after a message near its limit.
+    let _peers = send(&conversation, "mqtt", "u", "t", 1_900);
+    let text = wait_for("a message near its limit", || {
+        let text = conversation.sidecar.get("/metrics").1;
+        let has_series = text.contains("sizegate_rule_near_limit_bytes{");
+        has_series.then_some(text)
+    });
     // The figures of the process come from /proc.
     let exists_here = |line: &String| cfg!(target_os = "linux") || !line.starts_with("process_");
     for line in lines("metrics.txt").into_iter().filter(exists_here) {
@@ -230,7 +240,7 @@ fn released_metrics_keep_their_types_and_labels() {
 
 #[test]
 #[cfg(target_os = "linux")]
-fn the_log_and_top_keep_their_json_keys() {
+fn the_log_top_and_refusals_keep_their_json_keys() {
     const NOT_AUTHORIZED: &[u8] = b"\x20\x02\0\x05";
     let state = tempfile::tempdir().unwrap();
     let conversation = Conversation::start(&[
@@ -276,6 +286,9 @@ fn the_log_and_top_keep_their_json_keys() {
     let top = program().args(["top", "--json", &listen]).output().unwrap();
     let report: Value = serde_json::from_slice(&top.stdout).unwrap();
     expect_keys(&report, "top-keys.txt");
+    let refusals = program().args(["refusals", "--json", &listen]).output();
+    let record: Value = serde_json::from_slice(&refusals.unwrap().stdout).unwrap();
+    expect_keys(&record, "refusals-keys.txt");
 }
 
 #[test]
