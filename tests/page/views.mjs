@@ -11,7 +11,7 @@ pageTest("the first screen has the state, what needs attention, and the busiest 
     "Refused in the last hour 46 of 973,836 messages sent",
   ]);
   assert.deepEqual(await visit.texts("#attention li"), [
-    "45 refused orders, 3 min ago 1.5 MiB > 1 MiB (default); the latest to events/order.0",
+    "45 refused orders, 3 min ago 1.5 MiB > 1 MiB (default) was the largest; the latest to events/order.0",
     "1 refused sensor, 38 min ago 2 MiB > 1 MiB (default); to roof/dump",
     "TLS failed 10.7.7.7, 20 s ago unknown certificate authority",
     "Near its limit uploader 17.8 MB of 20 MB (vhost:media=20MB)",
@@ -121,11 +121,11 @@ pageTest("a name opens its details, and Escape returns to it", async (visit, pag
   visit.report.by_user[0].sent.day.refused = 2;
   await visit.refresh();
   await visit.go("/overview?details=user&name=camera");
-  await visit.has("dialog", "2 over the limit", "None is listed", "But some earlier messages were over their limit");
+  await visit.has("dialog", "2 over the limit", "None is listed", "Some earlier messages were over their limit");
   await visit.go("/overview?details=address&name=camera/data");
   await visit.has("dialog", "Users camera", "Largest 1.5 MiB (1,572,864 bytes), 38 % of the limit, 2 h ago Limit 4 MiB");
   await page.click("dialog >> text=--limit user:camera=4Mi");
-  await visit.has("dialog", "Applied yes", "camera 610 KiB/s");
+  await visit.has("dialog", "Applied yes", "Shares of this limit", "camera 1.5 MiB 38 % of 4 MiB");
 });
 
 pageTest("a block, an ended dry run and an incomplete figure are each called by their name", async (visit, page) => {

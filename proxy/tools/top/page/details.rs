@@ -6,7 +6,7 @@ use crate::tools::report::marks::SAMPLED;
 use crate::tools::report::records::FoundRecords;
 use crate::tools::report::{MessageReport, Report};
 use crate::tools::shared::rich::{Emphasis, Named, RowKind, Text, quiet};
-use crate::tools::top::headings::{FROM, USER, VHOST};
+use crate::tools::top::headings::{FROM, LIMIT, USER, VHOST};
 use crate::tools::top::query::Query;
 use crate::tools::top::tables::details::{self, Fact, ListKind, Part, Title};
 use crate::tools::top::tables::profile::SELECTOR;
@@ -19,9 +19,7 @@ pub(super) fn details(
     found: Option<&FoundRecords>,
     row: &Named,
 ) -> Card {
-    let mut rules = report.rules.iter();
-    let rule = rules.find(|it| row.details == RowKind::Rule && *it.rule == *row.name);
-    let query = &details::query(chosen, rule);
+    let query = &details::query(chosen);
     let scope = &TableScope {
         found,
         ..TableScope::new(report, query, Notation::Page)
@@ -40,7 +38,10 @@ pub(super) fn details(
             let address = report.by_address.iter().find(|it| it.address == row.name);
             address.map(|it| details::address(scope, it))
         }
-        RowKind::Rule => rule.map(|it| details::rule(scope, it)),
+        RowKind::Rule => {
+            let rule = report.rules.iter().find(|it| *it.rule == *row.name);
+            rule.map(|it| details::rule(scope, it))
+        }
     };
     let parts = parts.unwrap_or_else(|| without_row(scope, row));
 
@@ -97,18 +98,26 @@ fn block(part: Part<'_>) -> Block {
     match part {
         Part::Facts(all) => fact_list(all),
         Part::Ways(ways) => {
-            let sections = ways.map(|(title, all)| section(title, vec![fact_list(all)]));
+            let sections = ways.map(|mut way| {
+                way.facts.insert(0, Fact::Named(LIMIT.name, way.limit));
+                section(way.title, vec![fact_list(way.facts)])
+            });
             Block::Pair(sections.into())
         }
         Part::List(kind, title, mut listing) => {
             let label = match kind {
-                ListKind::Refusals => "Its refusals".to_owned(),
-                _ => format!("Its {}", title.0.to_lowercase()),
+                ListKind::Refusals => "Its refusals",
+                ListKind::Records => "Its records",
+                ListKind::Problems => "Its problems",
+                ListKind::Clients => "Its clients",
+                ListKind::Shares => "Its shares",
             };
-            let remark = listing.total.take().filter(|it| !it.is_empty());
-            let rows = table(listing, &label, MAX_ROWS);
-            let mut blocks = rows.unwrap_or_else(|| vec![note("None is listed.")]);
-            blocks.extend(remark.map(paragraph));
+            let (caveat, remark) = (listing.caveat.take(), listing.total.take());
+            let caveat = caveat.map(|it| paragraph(Text::of(it).marked(Emphasis::Alarm)));
+            let rows = table(listing, label, MAX_ROWS);
+            let mut blocks = Vec::from_iter(caveat);
+            blocks.extend(rows.unwrap_or_else(|| vec![note("None is listed.")]));
+            blocks.extend(remark.map(note));
             section(title, blocks)
         }
         Part::Note(words) => note(words),

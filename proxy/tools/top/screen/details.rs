@@ -19,15 +19,7 @@ use crate::tools::top::tables::{Listing, Row, Subject, TableScope, records};
 /// Returns the filter for the records that it shows, if any.
 pub(super) fn details(sheet: &mut Sheet, chosen: &TableScope<'_>, row: &Row<'_>) -> Option<String> {
     let report = chosen.report;
-    let rule = match row.subject {
-        Subject::Rule(rule) => Some(rule),
-        Subject::Attention(Attention {
-            row: Some(RowIndex::Rules(at)),
-            ..
-        }) => report.rules.get(*at),
-        _ => None,
-    };
-    let query = &details::query(chosen.query, rule);
+    let query = &details::query(chosen.query);
     let scope = &TableScope {
         found: chosen.found,
         ..TableScope::new(report, query, chosen.notation)
@@ -121,9 +113,12 @@ impl Details<'_> {
             match part {
                 Part::Facts(facts) => self.facts(facts),
                 Part::Ways(ways) => {
-                    for (title, facts) in ways {
-                        self.title(title);
-                        self.facts(facts);
+                    // The limit shares the title's line, so that the problems fit the first screen.
+                    for way in ways {
+                        let Title(name, rest) = way.title;
+                        let separator = if rest.is_empty() { ":" } else { ";" };
+                        self.title(Title(name, rest + separator + " limit " + way.limit));
+                        self.facts(way.facts);
                     }
                 }
                 Part::List(kind, title, listing) => self.list(kind, title, listing),
@@ -156,11 +151,15 @@ impl Details<'_> {
     fn list(&mut self, kind: ListKind, Title(name, rest): Title, listing: Listing<'_>) {
         let none = listing.rows.is_empty().then_some(": none listed");
         self.title(Title(name, rest + none));
+        self.sheet.text(&listing.caveat.unwrap_or_default());
         for row in &listing.rows {
             let sentence = sentence(kind, row);
-            match row.find(AGO) {
-                Some(age) => self.sheet.field(&format!("{} ago", age.text), &sentence),
-                None => self.sheet.text(&sentence),
+            match kind {
+                ListKind::Refusals | ListKind::Problems => {
+                    self.sheet.field(&(row.cell(AGO) + " ago"), &sentence);
+                }
+                ListKind::Shares => self.sheet.field(&row.cell(SHARE), &sentence),
+                ListKind::Records | ListKind::Clients => self.sheet.text(&sentence),
             }
         }
         let remark = listing.total.unwrap_or_default();
@@ -223,10 +222,10 @@ fn sentence(kind: ListKind, row: &Row<'_>) -> String {
         ListKind::Problems => &[
             ("{}", PROBLEM), (", {}", CLIENT), (", on {}", NODE), (", count {}", COUNT), (": {}", DETAIL),
         ],
-        ListKind::Members => &[
-            ("{}", USER), ("{}", CLIENT), (" from {}", FROM), (", {} now", NOW), (", {} sent", SENT),
-            (", {} received", RECEIVED), (", largest {}", LARGEST), (", {} of its limit", SHARE),
+        ListKind::Clients => &[
+            ("{}", CLIENT), (" from {}", FROM), (", {} now", NOW), (", {} sent", SENT), (", {} received", RECEIVED),
         ],
+        ListKind::Shares => &[("{}", USER), ("{}", CLIENT), (" in {}", VHOST), (", {}", LARGEST)],
     };
     String::from_iter(phrases.iter().filter_map(|(phrase, heading)| {
         let cell = row.find(*heading)?;

@@ -363,10 +363,11 @@ fn the_details_of_a_client_explain_its_vanished_message() {
         "↓\n",
         &[
             "Client id sensor-0777",
-            "SENT Limit 1Mi, set by --max-message-size",
+            "SENT: limit 1Mi, set by --max-message-size",
             "2Mi, 200% of the limit, 20s ago, to dump",
             "With MQTT 5.0 or AMQP 1.0",
             "may hold back",
+            "PROBLEMS: none",
         ],
     );
     desk.expect(
@@ -384,7 +385,7 @@ fn the_details_of_a_client_explain_its_vanished_message() {
 }
 
 #[test]
-fn the_details_of_users_addresses_and_rules_list_their_own_refusals_and_members() {
+fn the_details_of_users_addresses_and_rules_list_their_own_refusals_and_clients() {
     let refusal = "20s ago 2 refused: 2Mi to dump; sensor (several clients); limit 1Mi, set by --max-message-size";
     let details = |keys: &str, parts: &[&str]| {
         let mut desk = Desk::new(shop());
@@ -393,11 +394,9 @@ fn the_details_of_users_addresses_and_rules_list_their_own_refusals_and_members(
     };
 
     // The filter finds only one client, but the details of its user list all.
-    let clients = [
-        "sensor › sensor-0001 from 10.0.0.1, 500B/s now, 9.8Ki sent, largest 10 sensor",
-        "sensor › sensor-0776 from 10.0.0.1, 2Mi sent, largest 2Mi, 200% of its limit",
-    ];
-    details("3/0777\n\n", &[refusal, clients[0], clients[1], "!camera"]);
+    let clients = "CLIENTS by bytes sent, since 00:00 UTC sensor › sensor-0001 from 10.0.0.1, 500B/s now, 9.8Ki sent \
+        sensor › sensor-0776 from 10.0.0.1, 2Mi sent";
+    details("3/0777\n\n", &[refusal, clients, "!camera"]);
     details(
         "4/dump\n\n",
         &[
@@ -408,18 +407,52 @@ fn the_details_of_users_addresses_and_rules_list_their_own_refusals_and_members(
         ],
     );
 
-    // A rule has its own direction, and the largest share comes first.
-    let shares = "200% of its limit camera from 10.0.0.1";
+    // A rule has its own direction. `archive` has its limit too, but only receives.
+    let shares = "of each 200% sensor in iot, 2Mi 58% camera in iot, 600Ki";
     details("r6\n", &[refusal, shares, "!search"]);
     details(
         "6↓\n",
         &[
             "Rule --limit vhost:shop=20MB",
-            "search from",
+            "31% search",
+            "!archive",
             "!sensor",
             "none listed",
         ],
     );
+}
+
+#[test]
+fn a_rule_lists_the_largest_share_first_even_if_that_message_is_old() {
+    let report = on_paused_clock(async {
+        let mut site = TestSite::new("--max-message-size 1Ki");
+        site.send("culprit", "a", "t", 3_072);
+        site.skip(2 * 3_600).await;
+        site.send("harmless", "b", "t", 5);
+        site.report()
+    });
+    Desk::new(report).expect("6\n", &["of each 300% culprit, 3Ki (2h) 0% harmless, 5"]);
+}
+
+#[test]
+fn an_entry_for_several_refusals_says_that_its_size_is_the_largest() {
+    let mut site = TestSite::new("--max-message-size 1Ki");
+    site.send("camera", "a", "first", 9_216);
+    site.send("camera", "a", "second", 2_048);
+    let mut desk = Desk::new(site.report());
+    desk.size = (120, 24);
+    desk.expect(
+        "",
+        &["9Ki > 1Ki (default) was the largest; the latest to second"],
+    );
+}
+
+#[test]
+fn details_say_before_their_refusals_that_the_list_lacks_some() {
+    let mut site = TestSite::new("--max-message-size 1Ki");
+    (0..350).for_each(|at| site.send("camera", "a", &format!("t{at}"), 2_048));
+    let mut desk = Desk::new(site.report());
+    desk.expect("3\n", &["Its row counts 350, of which the list still has"]);
 }
 
 #[test]

@@ -141,5 +141,6 @@ fn detail(scope: &TableScope<'_>, entry: &Attention) -> Text {
         let which = if has_one_address { "" } else { "the latest " };
         format!("; {which}to {}", latest.address)
     });
-    figures + origin.map(|it| format!(" ({it})")) + address
+    let which = (entry.count > 1).then_some(" was the largest");
+    figures + origin.map(|it| format!(" ({it})")) + which + address
 }

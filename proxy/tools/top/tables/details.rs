@@ -1,19 +1,20 @@
 //! All that a report knows about one user, client, address or rule. The terminal and the page draw the same parts.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
-
-use policy::Direction;
 
 use super::addresses::{address_note, address_row};
 use super::peak::Peak;
 use super::profile::profile;
-use super::{Cell, Listing, Row, TableScope, limits, problems, records, traffic};
+use super::{
+    Cell, Listing, Row, Subject, TableScope, Tone, cell, limits, problems, records, traffic,
+};
 use crate::services::names::without_signatures;
 use crate::services::traffic::ProblemReport;
 use crate::tools::report::links::linked;
 use crate::tools::report::marks::SAMPLED;
 use crate::tools::report::{AddressReport, GroupReport, OversizedReport, RuleReport};
-use crate::tools::shared::rich::{Emphasis, Named, RowKind, Text, quiet};
+use crate::tools::shared::rich::{Named, RowKind, Text};
 use crate::tools::shared::text::Heading;
 use crate::tools::top::headings::*;
 use crate::tools::top::query::{Measure, Query, Sort, Span};
@@ -21,9 +22,15 @@ use crate::tools::top::query::{Measure, Query, Sort, Span};
 pub(crate) enum Part<'a> {
     Facts(Vec<Fact>),
     /// What was sent, and what was received.
-    Ways([(Title, Vec<Fact>); 2]),
+    Ways([Way; 2]),
     List(ListKind, Title, Listing<'a>),
     Note(Text),
+}
+
+pub(crate) struct Way {
+    pub(crate) title: Title,
+    pub(crate) limit: Text,
+    pub(crate) facts: Vec<Fact>,
 }
 
 /// An empty one is left out.
@@ -43,24 +50,16 @@ pub(crate) enum ListKind {
     Refusals,
     Records,
     Problems,
-    /// Users or clients.
-    Members,
+    Clients,
+    Shares,
 }
 
-/// The query for details, which ignore the filter. Those of a rule have its direction, and its largest shares first.
-pub(crate) fn query(chosen: &Query, rule: Option<&RuleReport>) -> Query {
-    let (sort, direction) = match rule {
-        Some(rule) if rule.direction == Direction::ToClient.as_str() => {
-            (Sort::Share, Direction::ToClient)
-        }
-        Some(_) => (Sort::Share, Direction::ToBroker),
-        None => (Sort::Now(Measure::Bytes), chosen.direction),
-    };
+/// The query for details, which ignore the chosen filter and order.
+pub(crate) fn query(chosen: &Query) -> Query {
     Query {
         filter: String::new(),
-        span: chosen.span,
-        sort,
-        direction,
+        sort: Sort::Now(Measure::Bytes),
+        ..*chosen
     }
 }
 
@@ -71,9 +70,7 @@ pub(crate) fn user<'a>(scope: &TableScope<'a>, user: &'a GroupReport) -> Vec<Par
     let listed = linked(&report.oversized, &user.refusals);
     parts.push(refusals(scope, listed, Some(user)));
 
-    let is_own = |it: &&GroupReport| it.user == user.user && it.vhosts.is_subset(&user.vhosts);
-    let clients = report.by_client.iter().filter(is_own);
-    parts.extend(members(scope, CLIENT, clients));
+    parts.extend(clients(scope, user));
     parts
 }
 
@@ -141,12 +138,7 @@ pub(crate) fn rule<'a>(scope: &TableScope<'a>, rule: &'a RuleReport) -> Vec<Part
         return parts;
     }
 
-    let (heading, groups) = match report.has_users {
-        true => (USER, &report.by_user),
-        false => (CLIENT, &report.by_client),
-    };
-    let has_rule = |row: &&GroupReport| row.way(scope.query.direction).traffic.rule == rule.rule;
-    parts.extend(members(scope, heading, groups.iter().filter(has_rule)));
+    parts.push(shares(scope, rule));
     let own = report.oversized.iter();
     let own = own.filter(|it| it.message.rule == rule.rule);
     parts.push(refusals(scope, own, None));
@@ -165,19 +157,22 @@ pub(crate) fn refusals<'a>(
         let ways = row.iter().flat_map(|row| [&row.sent, &row.received]);
         ways.map(|way| span.of(&way.traffic.latest).refused).sum()
     };
-    let missing = match [Span::Hour, Span::Day].map(counted) {
+    let caveat = match [Span::Hour, Span::Day].map(counted) {
         [hour, _] if hour > listed => {
             let [hour, listed] = [hour, listed].map(|it| scope.notation.count(it));
-            let words = format!("Its row counts {hour}, of which the list still has {listed}.");
-            Text::of(words).marked(Emphasis::Alarm)
+            Some(format!(
+                "Its row counts {hour}, of which the list still has {listed}."
+            ))
         }
-        [_, day] if day > 0 && listed == 0 => Text::of(EARLIER).marked(Emphasis::Alarm),
-        _ => quiet((scope.report.unlisted_oversized > 0).then_some(LIST_IS_FULL)),
+        [_, day] if day > 0 && listed == 0 => Some(EARLIER.to_owned()),
+        _ => None,
     };
+    let may_lack_some = row.is_none() && scope.report.unlisted_oversized > 0;
 
     let listing = Listing {
         sorted_by: Some(AGO),
-        total: Some(missing),
+        caveat,
+        total: may_lack_some.then(|| LIST_IS_FULL.into()),
         ..problems::these_refusals(scope, entries)
     };
     let period = Text::of(", ") + scope.covered(Span::Hour);
@@ -187,8 +182,7 @@ pub(crate) fn refusals<'a>(
 /// None for a snapshot.
 pub(crate) fn records<'a>(scope: &TableScope<'a>, client: &Named) -> Option<Part<'a>> {
     let known = records::known_of(scope, client)?;
-    let mut listing = records::these_records(scope, Some(known));
-    listing.total = listing.total.map(quiet);
+    let listing = records::these_records(scope, Some(known));
     let title = Title("Records", " of its messages over their limit".into());
     Some(Part::List(ListKind::Records, title, listing))
 }
@@ -203,33 +197,59 @@ pub(crate) fn problems<'a>(
 }
 
 /// None without rows.
-fn members<'a>(
-    scope: &TableScope<'a>,
-    heading: Heading,
-    rows: impl Iterator<Item = &'a GroupReport>,
-) -> Option<Part<'a>> {
-    let mut listing = traffic::groups(scope, heading, &Vec::from_iter(rows));
-    let omitted = [
-        LARGEST,
-        VHOST,
-        MESSAGES,
-        PER_SECOND,
-        PROTOCOL,
-        CONNECTIONS,
-        LOGINS,
-    ];
-    listing.paged.retain(|it| !omitted.contains(it));
+fn clients<'a>(scope: &TableScope<'a>, user: &GroupReport) -> Option<Part<'a>> {
+    let is_own = |it: &&GroupReport| it.user == user.user && it.vhosts.is_subset(&user.vhosts);
+    let own = Vec::from_iter(scope.report.by_client.iter().filter(is_own));
+    let mut listing = traffic::groups(scope, CLIENT, &own);
+    listing.paged.retain(|it| ![LARGEST, VHOST].contains(it));
 
-    let name = if heading == USER { "Users" } else { "Clients" };
-    let title = Title(name, Text::of(", ") + scope.covered(scope.query.span));
-    (!listing.rows.is_empty()).then_some(Part::List(ListKind::Members, title, listing))
+    let order = Text::of(format!(" by bytes {}, ", scope.query.verb()));
+    let title = Title("Clients", order + scope.covered(scope.query.span));
+    (!own.is_empty()).then_some(Part::List(ListKind::Clients, title, listing))
+}
+
+/// The users, or else the clients, whose largest message was under this rule. That message may be of any age.
+fn shares<'a>(scope: &TableScope<'a>, rule: &RuleReport) -> Part<'a> {
+    let (heading, kind, groups) = match scope.report.has_users {
+        true => (USER, RowKind::User, &scope.report.by_user),
+        false => (CLIENT, RowKind::Client, &scope.report.by_client),
+    };
+    let ways = groups
+        .iter()
+        .flat_map(|it| [(it, &it.sent), (it, &it.received)]);
+    let mut own =
+        Vec::from_iter(ways.filter(|(_, way)| way.traffic.rule == rule.rule && way.largest > 0));
+    own.sort_by_key(|(_, way)| Reverse(way.largest));
+
+    let rows = own.into_iter().map(|(group, way)| {
+        let peak = Peak::of_way(way);
+        let cells = [
+            cell(heading, scope.row_name(kind, group)),
+            cell(LARGEST, peak.largest(scope.notation)).by(way.largest),
+            peak.share(scope.notation, Text::default()),
+        ];
+        let cells = cells.into_iter().chain(scope.vhosts(&group.vhosts));
+        let key = (&group.name, &group.user, &group.vhosts);
+        Row::new(key, Subject::Cells, Tone::Plain, cells)
+    });
+    let listing = Listing {
+        paged: vec![heading, LARGEST, SHARE, VHOST],
+        sorted_by: Some(LARGEST),
+        rows: rows.collect(),
+        ..Listing::default()
+    };
+    let title = Title(
+        "Shares of this limit",
+        ", by the largest message of each".into(),
+    );
+    Part::List(ListKind::Shares, title, listing)
 }
 
 fn cells<const N: usize>(mut row: Row<'_>, headings: [Heading; N]) -> [Fact; N] {
     headings.map(|heading| Fact::Cell(row.take(heading)))
 }
 
-const EARLIER: &str = "But some earlier messages were over their limit, as the counts above show. Search for their records.";
+const EARLIER: &str = "Some earlier messages were over their limit, as the counts above show. Search for their records.";
 const LIST_IS_FULL: &str =
     "The list of these messages is full, so some may be missing. Search the records for them.";
 const INCOMPLETE_ADDRESS: &str =

@@ -1,13 +1,13 @@
 //! The names, the selector and the traffic of one user or client, with which its details begin.
 
-use super::details::{Fact, Part, Title};
+use super::details::{Fact, Part, Title, Way};
 use super::peak::Peak;
 use super::{TableScope, UNAVAILABLE};
 use crate::services::traffic::Count;
 use crate::tools::report::selector::{INSTEAD, RowSelector};
 use crate::tools::report::{GroupDirection, GroupReport};
 use crate::tools::shared::rich::{RowKind, Text};
-use crate::tools::top::headings::{FROM, LARGEST, LIMIT, NOW, RECEIVED, SENT, USER, VHOST};
+use crate::tools::top::headings::{FROM, LARGEST, NOW, RECEIVED, SENT, USER, VHOST};
 use crate::tools::top::query::Span;
 
 pub(crate) fn profile<'a>(scope: &TableScope<'_>, group: &GroupReport) -> Vec<Part<'a>> {
@@ -41,11 +41,11 @@ pub(crate) fn profile<'a>(scope: &TableScope<'_>, group: &GroupReport) -> Vec<Pa
     let incomplete = group.is_lower_bound.day.then_some(INCOMPLETE);
     facts.push(Fact::Named("Incomplete", incomplete.into()));
 
-    let (title, mut sent) = way(scope, SENT.name, &group.sent);
+    let mut sent = way(scope, SENT.name, &group.sent);
     let unseen = group.may_withhold.then_some(UNSEEN);
-    sent.push(Fact::Named("Unseen", unseen.into()));
+    sent.facts.push(Fact::Named("Unseen", unseen.into()));
     let received = way(scope, RECEIVED.name, &group.received);
-    vec![Part::Facts(facts), Part::Ways([(title, sent), received])]
+    vec![Part::Facts(facts), Part::Ways([sent, received])]
 }
 
 fn selector(group: &GroupReport) -> Option<Fact> {
@@ -62,7 +62,7 @@ fn selector(group: &GroupReport) -> Option<Fact> {
     })
 }
 
-fn way(scope: &TableScope<'_>, name: &'static str, way: &GroupDirection) -> (Title, Vec<Fact>) {
+fn way(scope: &TableScope<'_>, name: &'static str, way: &GroupDirection) -> Way {
     let notation = scope.notation;
     let limit = match way.traffic.limit {
         0 => Text::of("none"),
@@ -70,11 +70,21 @@ fn way(scope: &TableScope<'_>, name: &'static str, way: &GroupDirection) -> (Tit
             Text::of(notation.limit(limit)) + ", set by " + RowKind::Rule.link(&way.traffic.rule)
         }
     };
-    let mut facts = vec![Fact::Named(LIMIT.name, limit)];
-    if way.largest == 0 && way.traffic.latest.day.messages == 0 {
-        return (Title(name, ": nothing".into()), facts);
+    let is_idle = way.largest == 0 && way.traffic.latest.day.messages == 0;
+    Way {
+        title: Title(name, is_idle.then_some(": nothing").into()),
+        limit,
+        facts: if is_idle {
+            Vec::new()
+        } else {
+            traffic(scope, way)
+        },
     }
+}
 
+fn traffic(scope: &TableScope<'_>, way: &GroupDirection) -> Vec<Fact> {
+    let notation = scope.notation;
+    let mut facts = Vec::new();
     let peak = Peak::of_way(way);
     let address = way.largest_address.as_ref().map(|it| format!(", to {it}"));
     facts.push(Fact::Named(LARGEST.name, peak.in_words(notation) + address));
@@ -97,7 +107,7 @@ fn way(scope: &TableScope<'_>, name: &'static str, way: &GroupDirection) -> (Tit
         }
         facts.push(Fact::Named(label, text));
     }
-    (Title(name, Text::default()), facts)
+    facts
 }
 
 pub(crate) fn sums(scope: &TableScope<'_>, sums: &Count) -> String {
