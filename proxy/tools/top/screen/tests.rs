@@ -394,8 +394,8 @@ fn the_details_of_users_addresses_and_rules_list_their_own_refusals_and_clients(
     };
 
     // The filter finds only one client, but the details of its user list all.
-    let clients = "CLIENTS by bytes sent, since 00:00 UTC sensor › sensor-0001 from 10.0.0.1, 500B/s now, 9.8Ki sent \
-        sensor › sensor-0776 from 10.0.0.1, 2Mi sent";
+    let clients = "CLIENTS by bytes sent now; sums: since 00:00 UTC \
+        sensor › sensor-0001 from 10.0.0.1, 500B/s now, 9.8Ki sent sensor › sensor-0776 from 10.0.0.1, 2Mi sent";
     details("3/0777\n\n", &[refusal, clients, "!camera"]);
     details(
         "4/dump\n\n",

@@ -203,7 +203,9 @@ fn clients<'a>(scope: &TableScope<'a>, user: &GroupReport) -> Option<Part<'a>> {
     let mut listing = traffic::groups(scope, CLIENT, &own);
     listing.paged.retain(|it| ![LARGEST, VHOST].contains(it));
 
-    let order = Text::of(format!(" by bytes {}, ", scope.query.verb()));
+    // A snapshot has no current rates.
+    let now = scope.report.now.as_ref().map(|_| " now");
+    let order = Text::of(" by bytes ") + scope.query.verb() + now + "; sums: ";
     let title = Title("Clients", order + scope.covered(scope.query.span));
     (!own.is_empty()).then_some(Part::List(ListKind::Clients, title, listing))
 }
