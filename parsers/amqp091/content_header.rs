@@ -87,11 +87,18 @@ pub fn headers(properties: &[u8]) -> Option<Table<'_>> {
     (flags & 1 << 13 != 0).then_some(headers)
 }
 
-/// The additional routing keys to which RabbitMQ routes a message with these properties.
+/// The additional routing keys to which a broker routes a message with these properties. RabbitMQ (`header_routes`) and
+/// LavinMQ (`find_cc_queues`) take only the strings of an array, and refuse a header of another type.
 pub fn copies(properties: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let headers = headers(properties).unwrap_or_default();
-    headers.strings_in(&[b"CC", b"BCC"])
+    headers(properties).unwrap_or_default().strings_in(COPIES)
 }
+
+/// Whether a broker that knows further types of values could find further routing keys.
+pub fn may_hide_copies(properties: &[u8]) -> bool {
+    headers(properties).is_some_and(|headers| headers.may_hide_strings_in(COPIES))
+}
+
+const COPIES: &[&[u8]] = &[b"CC", b"BCC"];
 
 /// Whether the properties, which begin with the property flags, have a reply-to.
 pub fn has_reply_to(properties: &[u8]) -> bool {

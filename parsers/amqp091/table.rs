@@ -39,10 +39,23 @@ impl<'a> Table<'a> {
 
     /// Returns the long strings in all arrays with these names.
     pub fn strings_in(self, names: &'static [&[u8]]) -> impl Iterator<Item = &'a [u8]> {
+        self.arrays(names).flat_map(strings)
+    }
+
+    /// Whether an array with one of these names may have a string that [`Table::strings_in`] does not return, because that
+    /// string is behind a value of an unknown type.
+    pub fn may_hide_strings_in(self, names: &'static [&[u8]]) -> bool {
+        let read_len: usize = self.whole_fields().map(|(_, field)| field.len()).sum();
+        let unread = self.0.get(read_len..).unwrap_or_default();
+        let is_in_unread = |name: &&[u8]| unread.windows(name.len()).any(|bytes| bytes == *name);
+        names.iter().any(is_in_unread) || !self.arrays(names).all(is_readable_array)
+    }
+
+    /// The elements of each array with one of these names.
+    fn arrays(self, names: &'static [&[u8]]) -> impl Iterator<Item = &'a [u8]> {
         self.fields()
             .filter(move |(name, kind, _)| *kind == ARRAY && names.contains(name))
-            .filter_map(|(_, _, value)| longstr(value).ok())
-            .flat_map(|(_, elements)| strings(elements))
+            .filter_map(|(_, _, value)| Some(longstr(value).ok()?.1))
     }
 
     /// The name and all bytes of each field, up to the first one of an unknown type.
@@ -86,6 +99,16 @@ fn strings(elements: &[u8]) -> impl Iterator<Item = &[u8]> {
         .filter(|(kind, _)| *kind == LONGSTR)
         .filter_map(|(_, value)| longstr(value).ok())
         .map(|(_, text)| text)
+}
+
+fn is_readable_array(mut elements: &[u8]) -> bool {
+    while let [kind, value @ ..] = elements {
+        match skip(*kind, value) {
+            Some(rest) => elements = rest,
+            None => return false,
+        }
+    }
+    true
 }
 
 /// ```text

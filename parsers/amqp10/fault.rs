@@ -52,7 +52,7 @@ pub enum Fault {
     ListDisagrees,
     /// An invalid constructor (AMQP 1.0 §1.2).
     UnknownConstructor,
-    /// A value whose end brokers find in different places, in front of a field that selects a limit.
+    /// A value whose end brokers find in different places, in front of the target of a link.
     AmbiguousEnd,
     /// Too many values nested in each other.
     NestedTooDeep,

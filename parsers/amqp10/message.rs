@@ -1,18 +1,59 @@
-//! Finds the address and the ids in the payload of a message.
+//! Finds the first address and the ids in the payload of a message.
 //!
 //! On a link without a target address, the properties of each message contain its address. Only the
-//! sections and fields up to the wanted one are parsed.
+//! sections and fields up to the wanted one are parsed. `sections` looks for further addresses.
+
+use std::ops::Range;
 
 use super::descriptor::{Described, descriptor};
 use super::fault::Fault;
 use super::fields::{binary, optional, text, ulong};
 use super::list::list;
-use super::nested::has_one_end;
-use super::size::{MAX_SECTION_HEAD, section_at};
 use super::value::value_len;
 use crate::{MessageId, MessageIds, Parsed};
 
-/// Reads the `to` field in the properties of a message. `payload` is the beginning of its payload.
+/// The field of the properties in which a message names its destination.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AddressField {
+    /// `to`.
+    To,
+    /// `subject`, which RabbitMQ takes for a routing key on some links.
+    Subject,
+}
+
+/// What a message names as its destination.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Destination<'a> {
+    /// This text. It is empty if the field is missing.
+    Named(&'a str),
+    /// Bytes that sizegate cannot read, so a broker may find any address in them.
+    Unread,
+}
+
+impl AddressField {
+    pub(super) fn index(self) -> u32 {
+        match self {
+            Self::To => TO,
+            Self::Subject => SUBJECT,
+        }
+    }
+
+    /// The destination in the encoded field, which is empty if the properties do not have it.
+    pub(super) fn decode(self, encoded: &[u8]) -> Destination<'_> {
+        let named = match (self, encoded) {
+            _ if encoded.len() > MAX_ADDRESS_LEN => None,
+            // RabbitMQ 3 accepts a binary routing key.
+            (Self::Subject, [VBIN8, _, key @ ..] | [VBIN32, _, _, _, _, key @ ..]) => {
+                str::from_utf8(key).ok()
+            }
+            _ => (optional(text)(encoded).ok()).map(|(_, text)| text.unwrap_or_default()),
+        };
+        named.map_or(Destination::Unread, Destination::Named)
+    }
+}
+
+/// Reads the destination in the first properties of a message, and the offset behind it. `payload` is the beginning of
+/// its payload.
 ///
 /// ```text
 /// +---------------+---------------------------+-------------------------+-------------------+
@@ -22,85 +63,20 @@ use crate::{MessageId, MessageIds, Parsed};
 ///   AMQP 1.0 §3.2; properties: message-id, user-id, to, subject, ... (§3.2.4)
 /// ```
 ///
-/// `payload_len` is the length of the complete payload. `None` if the field is missing or not a
-/// string, if it extends beyond `payload_len` or `ceiling`, or if the payload is not an AMQP 1.0
-/// message but has another message-format.
-pub fn message_to(payload: &[u8], payload_len: usize, ceiling: usize) -> Parsed<Option<&str>> {
-    as_text(message_field(payload, payload_len, ceiling, TO))
-}
-
-/// Whether each known broker finds the same `to` in a message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AddressCheck {
-    /// They all do.
-    Certain,
-    /// They do, unless the next frame brings [a further section with an address](ends_addresses).
-    CertainSoFar,
-    /// That cannot be told from the bytes that [`message_to`] may read.
-    Unread,
-    /// One may find another.
-    Ambiguous,
-}
-
-/// Checks the sections in which a broker looks for `to`.
-///
-/// A section before the application-properties could hide other properties, and Artemis lets a later section replace an
-/// earlier one of its kind.
-pub fn check_address(payload: &[u8], payload_len: usize, ceiling: usize) -> Parsed<AddressCheck> {
-    let readable = payload_len.min(ceiling);
-    let payload = payload.get(..readable).unwrap_or(payload);
-    let wait = |bytes| match bytes <= readable {
-        true => Parsed::NeedMore(bytes),
-        false => Parsed::Value(AddressCheck::Unread),
-    };
-
-    let (mut at, mut seen) = (0, 0_u8);
-    while at < payload_len {
-        let (code, end) = match section_at(payload, at) {
-            Ok(Parsed::Value((code @ HEADER..=PROPERTIES, end))) => (code, end),
-            Ok(Parsed::NeedMore(bytes)) => return wait(bytes),
-            // No broker looks for an address behind another section, or behind bytes that are none.
-            Ok(Parsed::Value(_)) | Err(_) => return Parsed::Value(AddressCheck::Certain),
-        };
-        let Some(section) = payload.get(at..end) else {
-            return wait(end);
-        };
-
-        let kind = 1 << (code - HEADER);
-        if seen & kind != 0 || !has_one_end(section) {
-            return Parsed::Value(AddressCheck::Ambiguous);
+/// `NeedMore` may ask for up to 4 GiB: check the number against a ceiling before waiting.
+pub fn first_destination(payload: &[u8], field: AddressField) -> Parsed<(Destination<'_>, usize)> {
+    match walk(payload, field.index()) {
+        Ok(Parsed::Value(at)) => {
+            let end = at.end;
+            Parsed::Value((field.decode(payload.get(at).unwrap_or_default()), end))
         }
-        seen |= kind;
-        at = end;
-    }
-    Parsed::Value(AddressCheck::CertainSoFar)
-}
-
-/// Whether the payload of a later frame begins with a section behind which no broker looks for `to`.
-pub fn ends_addresses(payload: &[u8], payload_len: usize) -> Parsed<bool> {
-    match section_at(payload, 0) {
-        Ok(Parsed::Value((code, _))) => Parsed::Value(code > PROPERTIES),
-        Ok(Parsed::NeedMore(bytes)) if bytes <= payload_len.min(MAX_SECTION_HEAD) => {
-            Parsed::NeedMore(bytes)
-        }
-        _ => Parsed::Value(false),
+        Ok(Parsed::NeedMore(bytes)) => Parsed::NeedMore(bytes),
+        Err(_) => Parsed::Value((Destination::Unread, 0)),
     }
 }
 
-/// Reads the `subject` field as RabbitMQ does for a routing key: a missing subject is empty, and RabbitMQ 3 also
-/// accepts a binary one. `None` if the subject cannot be read, so that the message may have any routing key.
-pub fn routing_key(payload: &[u8], payload_len: usize, ceiling: usize) -> Parsed<Option<&str>> {
-    let field = match message_field(payload, payload_len, ceiling, SUBJECT) {
-        Parsed::Value(field) => field,
-        Parsed::NeedMore(more) => return Parsed::NeedMore(more),
-    };
-    Parsed::Value(field.and_then(|field| match field {
-        [VBIN8, _, key @ ..] | [VBIN32, _, _, _, _, key @ ..] => str::from_utf8(key).ok(),
-        _ => Some(optional(text)(field).ok()?.1.unwrap_or_default()),
-    }))
-}
-
-/// Reads the fields `message-id` and `correlation-id` in the same way.
+/// Reads the fields `message-id` and `correlation-id`, unless they extend beyond the `payload_len` bytes of the complete
+/// payload, or beyond `ceiling`.
 pub fn message_ids(payload: &[u8], payload_len: usize, ceiling: usize) -> Parsed<MessageIds<'_>> {
     match [MESSAGE_ID, CORRELATION_ID]
         .map(|index| message_field(payload, payload_len, ceiling, index))
@@ -124,13 +100,6 @@ fn as_id(field: &[u8]) -> Option<MessageId<'_>> {
     number.or_else(|_| string()).or_else(|_| bytes()).ok()
 }
 
-fn as_text(field: Parsed<Option<&[u8]>>) -> Parsed<Option<&str>> {
-    match field {
-        Parsed::Value(field) => Parsed::Value(field.and_then(|it| optional(text)(it).ok()?.1)),
-        Parsed::NeedMore(more) => Parsed::NeedMore(more),
-    }
-}
-
 /// The encoded field, which is empty if the message does not have it. `None` if it cannot be read.
 fn message_field(
     payload: &[u8],
@@ -142,12 +111,14 @@ fn message_field(
     let payload = payload.get(..end).unwrap_or(payload);
     match walk(payload, index) {
         Ok(Parsed::NeedMore(more)) if more > end => Parsed::Value(None),
-        Ok(answer) => answer,
+        Ok(Parsed::NeedMore(more)) => Parsed::NeedMore(more),
+        Ok(Parsed::Value(at)) => Parsed::Value(payload.get(at)),
         Err(_) => Parsed::Value(None),
     }
 }
 
-fn walk(payload: &[u8], index: u32) -> Result<Parsed<Option<&[u8]>>, Fault> {
+/// The position of a field of the properties. It is empty if the message does not have that field.
+fn walk(payload: &[u8], index: u32) -> Result<Parsed<Range<usize>>, Fault> {
     let mut at = 0;
     // Each section may occur once, in this order, so at most three sections are skipped.
     for _ in 0..=BEFORE_PROPERTIES.len() {
@@ -161,45 +132,49 @@ fn walk(payload: &[u8], index: u32) -> Result<Parsed<Option<&[u8]>>, Fault> {
             return property(payload, value_at, index);
         }
         if !BEFORE_PROPERTIES.contains(&code) {
-            return Ok(Parsed::Value(Some(&[])));
+            return Ok(Parsed::Value(value_at..value_at));
         }
         match value_len(payload.get(value_at..).unwrap_or_default())? {
             Parsed::Value(len) => at = value_at + len,
             Parsed::NeedMore(more) => return Ok(Parsed::NeedMore(value_at + more)),
         }
     }
-    Ok(Parsed::Value(None))
+    Err(Fault::UnexpectedType)
 }
 
-/// Reads a field of the properties. Their list starts at `list_at`.
-fn property(payload: &[u8], list_at: usize, index: u32) -> Result<Parsed<Option<&[u8]>>, Fault> {
+/// Finds a field of the properties. Their list starts at `list_at`.
+fn property(payload: &[u8], list_at: usize, index: u32) -> Result<Parsed<Range<usize>>, Fault> {
     let list = match list(payload.get(list_at..).unwrap_or_default())? {
         Parsed::Value(list) => list,
         Parsed::NeedMore(more) => return Ok(Parsed::NeedMore(list_at + more)),
     };
+    let fields_at = list_at + list.fields_at;
+    let mut field = fields_at..fields_at;
     if list.count <= index {
-        return Ok(Parsed::Value(Some(&[])));
+        return Ok(Parsed::Value(field));
     }
+
     let end = list_at + list.end;
-    let mut at = list_at + list.fields_at;
-    let mut field: &[u8] = &[];
     for _ in 0..=index {
+        let at = field.end;
         let rest = payload.get(at..end.min(payload.len())).unwrap_or_default();
-        let len = match value_len(rest)? {
-            Parsed::Value(len) => len,
+        field = match value_len(rest)? {
+            Parsed::Value(len) => at..at + len,
             Parsed::NeedMore(more) if at + more > end => return Err(Fault::ValueBeyondEnd),
             Parsed::NeedMore(more) => return Ok(Parsed::NeedMore(at + more)),
         };
-        field = rest.get(..len).unwrap_or_default();
-        at += len;
     }
-    Ok(Parsed::Value(Some(field)))
+    Ok(Parsed::Value(field))
 }
 
+/// The longest encoded address that is read. RabbitMQ's longest one has 1,542 bytes: an exchange and a routing key of 255
+/// bytes each, all percent-encoded.
+pub const MAX_ADDRESS_LEN: usize = 2_048;
 /// The codes of the sections that may precede the properties.
 const BEFORE_PROPERTIES: [u8; 3] = [HEADER, 0x71, 0x72];
-const HEADER: u8 = 0x70;
-const PROPERTIES: u8 = 0x73;
+pub(super) const HEADER: u8 = 0x70;
+pub(super) const PROPERTIES: u8 = 0x73;
+pub(super) const FOOTER: u8 = 0x78;
 /// The indices of the fields in the properties.
 const MESSAGE_ID: u32 = 0;
 const TO: u32 = 2;

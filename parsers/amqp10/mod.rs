@@ -3,7 +3,7 @@
 //!
 //! Only the parts of the grammar that a size limit needs are parsed: frame boundaries,
 //! performatives, the offset of the payload, and the fields that assign a transfer to a link and a
-//! session. In the payload, only the size of the message, its `to` and `subject` fields and its
+//! session. In the payload, only the size of the message, its addresses, its ids and its
 //! message-annotations are read. The gate tracks the state of links and sessions, and decides which
 //! performatives are legal.
 
@@ -28,6 +28,7 @@ mod protocol_header;
 mod redirect;
 mod sasl;
 mod scalar;
+mod sections;
 mod size;
 mod state;
 mod terminus;
@@ -48,16 +49,16 @@ pub use fault::{Fault, Malformed};
 pub use flow::{FLOW_PROPERTIES, Flow, flow_properties};
 pub use frame_header::{Channel, FrameHeader, FrameType, Handle, frame_header};
 pub use identity::{Mechanism, authorization_identity, identity};
-pub use message::{
-    AddressCheck, check_address, ends_addresses, message_ids, message_to, routing_key,
-};
+pub use message::{AddressField, Destination, MAX_ADDRESS_LEN, first_destination, message_ids};
+pub use nested::Reading;
 pub use patch::Change;
 pub use performative::{Fields, Performative, performative};
 pub use protocol_header::{Protocol, ProtocolHeader, protocol_header};
 pub use redirect::other_addresses;
 pub use sasl::{SaslInit, SaslMechanisms, SaslOutcome};
 pub use scalar::Scalar;
-pub use size::{envelope_len, message_size, size_before_body};
+pub use sections::SectionWalk;
+pub use size::{MAX_DATA_HEAD, envelope_len, message_size, size_before_body};
 pub use state::{DeliveryState, Outcome, delivery_state, rejection, undeliverable_state};
 pub use terminus::Terminus;
 pub use transaction::{TransactionRequest, declared_id, transaction_request};

@@ -2,6 +2,7 @@
 
 use super::descriptor::{Described, descriptor};
 use super::fault::Fault;
+use super::message::{FOOTER, HEADER};
 use super::value::announced_len;
 use crate::Parsed;
 
@@ -32,11 +33,14 @@ pub fn size_before_body(payload: &[u8]) -> u64 {
     walk(payload, &mut end).map_or(0, |_| end as u64)
 }
 
-/// The length of the sections in front of the body, which brokers add or change. ActiveMQ Classic even adds properties.
-/// No more than `most` bytes are counted or asked for, apart from the head of a section.
+/// The bytes in front of the contents of the body, which brokers add or change. ActiveMQ Classic even adds properties, and
+/// RabbitMQ puts the body of another protocol into a data section.
+///
+/// That is up to `most` bytes of the sections before the body, and the head of a data section behind them. A broker that
+/// converts a message writes such sections, so a message that begins with its body has no envelope.
 pub fn envelope_len(payload: &[u8], most: usize) -> Parsed<usize> {
     let mut at = 0;
-    while at < most {
+    while at <= most {
         match section_at(payload, at) {
             Ok(Parsed::Value((HEADER..BODY_FIRST, end))) => at = end,
             Ok(Parsed::NeedMore(bytes)) if bytes <= most + MAX_SECTION_HEAD => {
@@ -45,7 +49,14 @@ pub fn envelope_len(payload: &[u8], most: usize) -> Parsed<usize> {
             _ => break,
         }
     }
-    Parsed::Value(at.min(most))
+
+    let data_head = match payload.get(at..) {
+        _ if at == 0 || at > most => 0,
+        Some([0x00, 0x53, BODY_FIRST, 0xA0, ..]) => 5,
+        Some([0x00, 0x53, BODY_FIRST, 0xB0, ..]) => MAX_DATA_HEAD,
+        _ => 0,
+    };
+    Parsed::Value(at.min(most) + data_head)
 }
 
 /// `before_body` is set to the end of each section before the body.
@@ -66,7 +77,7 @@ fn walk(payload: &[u8], before_body: &mut usize) -> Result<Parsed<usize>, Fault>
 
 /// The code and the end of the section that begins at this offset.
 #[inline(always)]
-pub(super) fn section_at(payload: &[u8], at: usize) -> Result<Parsed<(u8, usize)>, Fault> {
+fn section_at(payload: &[u8], at: usize) -> Result<Parsed<(u8, usize)>, Fault> {
     let (code, value_at) = match descriptor(payload.get(at..).unwrap_or_default())? {
         Parsed::Value(Described::Known { code, value_at }) => (code, at + value_at),
         Parsed::Value(Described::Unknown) => return Err(Fault::UnexpectedPerformative),
@@ -80,13 +91,13 @@ pub(super) fn section_at(payload: &[u8], at: usize) -> Result<Parsed<(u8, usize)
     )
 }
 
+/// The descriptor, the constructor and the size of a data section, as brokers write them.
+pub const MAX_DATA_HEAD: usize = 8;
 /// Enough for the longest symbolic descriptor, a constructor and a size.
-pub(super) const MAX_SECTION_HEAD: usize = 64;
+const MAX_SECTION_HEAD: usize = 64;
 /// The number of section types, of which each may occur once. rhea writes the footer before the
 /// body.
 const MOST_SECTIONS: usize = 7;
-const HEADER: u8 = 0x70;
 /// The code of data, which is followed by those of amqp-sequence and amqp-value.
 const BODY_FIRST: u8 = 0x75;
 const BODY_LAST: u8 = 0x77;
-const FOOTER: u8 = 0x78;

@@ -26,6 +26,9 @@ pub enum Fault {
     /// A property is unknown, so its end cannot be found, or it ends behind the Property Length.
     #[error("property that is unknown, or longer than its Property Length")]
     UnreadableProperty,
+    /// A PUBLISH has two Topic Aliases, so its topic is not certain.
+    #[error("second Topic Alias")]
+    SecondAlias,
     /// A client has sent a CONNACK, a SUBACK or an UNSUBACK.
     #[error("packet that only a server sends")]
     PacketOfServer,

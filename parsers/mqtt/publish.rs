@@ -73,6 +73,8 @@ pub struct PublishProperties {
     pub brokers_len: usize,
     /// The value of the last Topic Alias, which may be 0.
     pub alias: Option<u16>,
+    /// Whether there are several. That is a Protocol Error (MQTT 5.0 §3.3.2.3.4), but a broker may take either.
+    pub has_second_alias: bool,
 }
 
 impl PublishProperties {
@@ -89,7 +91,9 @@ pub fn publish_properties(bytes: &[u8]) -> PublishProperties {
     while let Some(property) = properties.next() {
         let len = bytes.len() - properties.rest.len();
         match property.identifier {
-            TOPIC_ALIAS => read.alias = Some(property.number() as u16),
+            TOPIC_ALIAS => {
+                read.has_second_alias |= read.alias.replace(property.number() as u16).is_some();
+            }
             SUBSCRIPTION_IDENTIFIER | MESSAGE_EXPIRY_INTERVAL => {}
             _ => {
                 read.len = len;

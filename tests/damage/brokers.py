@@ -1,10 +1,11 @@
-"""The brokers, their protocols, and how each is started with a sizegate in front of it.
+"""The brokers, their protocols, and how each is started with sizegate in front of it.
 
 Each broker runs in network and PID namespaces of its own, which have only a loopback interface. So the ports are fixed.
 """
 
 import contextlib
 import dataclasses
+import itertools
 import os
 import signal
 import subprocess
@@ -15,14 +16,19 @@ from pathlib import Path
 from amqp091 import Amqp091, AnonymousAmqp091
 from amqp10 import Amqp10, RabbitAmqp10
 from mqtt import Mqtt, Mqtt5, MqttWithoutQos2
-from protocol import LIMIT, ROOMY, Protocol
+from protocol import LIMIT, QUEUE, ROOMY, Protocol
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "yardstick"))
 from sites import JAVA, RABBITMQ, ROOT, accepts, wait_for
 
 MQTT_PORT, AMQP_PORT, EPMD_PORT, NODE_PORT = 1883, 5672, 4369, 25_672
-SIZEGATE_OFFSET = 10_000
-"""A sizegate listens this far above the port of its broker."""
+HIGHER_RULE, LOWER_RULE = 10_000, 11_000
+"""Two sizegates listen this far above the port of their broker. The subscriber's address has the default limit in the
+first, and a rule of its own in the second."""
+LIMITS = {
+    HIGHER_RULE: f"--max-message-size {LIMIT} --limit address:{ROOMY.decode()}*=64Ki",
+    LOWER_RULE: f"--max-message-size 1Mi --limit address:{QUEUE.decode()}*={LIMIT}",
+}
 PLAIN_JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
 """Starts Java without the libraries of tests/clients/java."""
 
@@ -123,21 +129,20 @@ BROKERS = {
 
 @contextlib.contextmanager
 def running(broker: Broker, program: Path, folder: Path) -> Iterator[None]:
-    """Runs a broker, and a sizegate for each of its ports."""
+    """Runs a broker, and the sizegates for each of its ports."""
     ports = sorted({service.port for service in broker.services})
     with contextlib.ExitStack() as servers:
         servers.enter_context(server(broker.prepare(folder), folder / "broker.log", ports))
         wait_for((folder / broker.ready_file).exists)
-        for port in ports:
-            roomy = f"address:{ROOMY.decode()}*=64Ki"
+        for port, (offset, limits) in itertools.product(ports, LIMITS.items()):
             flags = (
-                f"--listen tcp://127.0.0.1:{port + SIZEGATE_OFFSET} --upstream 127.0.0.1:{port} --admin off"
-                f" --max-message-size {LIMIT} --limit {roomy} --max-receive-size {LIMIT} --receive-limit {roomy}"
+                f"--listen tcp://127.0.0.1:{port + offset} --upstream 127.0.0.1:{port} --admin off {limits}"
+                f" --max-receive-size {LIMIT} --receive-limit address:{ROOMY.decode()}*=64Ki"
                 # The verdicts count whole messages, so sizegate has to count the properties too.
                 " --amqp-size message"
             )
-            log = folder / f"sizegate-{port}.log"
-            servers.enter_context(server([program, *flags.split()], log, [port + SIZEGATE_OFFSET]))
+            log = folder / f"sizegate-{port + offset}.log"
+            servers.enter_context(server([program, *flags.split()], log, [port + offset]))
         yield
 
     for log in folder.glob("sizegate-*.log"):

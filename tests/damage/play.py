@@ -14,10 +14,11 @@ from random import Random
 from typing import Self
 
 from amqp10 import Amqp10
-from brokers import SIZEGATE_OFFSET, Service
+from brokers import HIGHER_RULE, LOWER_RULE, Service
 from damage import Damage
 from nesting import Nesting
-from protocol import ADDED_BY_BROKERS, FEED, FITTING, LIMIT, MARKER, OVERSIZED, Arrival, Protocol, filler
+from protocol import ADDED_BY_BROKERS, FEED, FITTING, LIMIT, MARKER, OVERSIZED, QUEUE, Arrival, Protocol, filler
+from sequences import sequence
 from wire import Frame, encode, encode_frames
 
 DEADLINE = 30.0
@@ -30,8 +31,9 @@ LAST_WORDS = {"close", "end", "connection.close", "channel.close"}
 """After these frames of a broker, an awaited answer is unlikely."""
 FED = b"f"
 """Fills the messages for a receiver. It may also get larger ones of its own from the roomy address."""
-NESTING_PERIOD = 3
-"""In AMQP 1.0, one of so many seeds gets its damage from nesting.py."""
+PERIOD = 6
+"""In AMQP 1.0, two of so many seeds get their damage from nesting.py, and one from sequences.py. In each protocol, every
+third of these periods is played under the lower rule."""
 addresses = itertools.count()
 
 
@@ -111,25 +113,30 @@ class Play:
     address: bytes
     frames: list[Frame]
     damage: list[str]
+    offset: int = HIGHER_RULE
+    """Chooses the sizegate. With 0, sizegate is left out."""
 
     @classmethod
     def of_seed(cls, service: Service, seed: int) -> Self:
         random, address = Random(seed), new_address()
         protocol = service.protocol(address)
-        if isinstance(protocol, Amqp10) and seed % NESTING_PERIOD == 0:
+        offset = LOWER_RULE if seed // PERIOD % 3 == 2 else HIGHER_RULE
+        if isinstance(protocol, Amqp10) and seed % PERIOD in (0, 3):
             nesting = Nesting(random, protocol)
-            return cls(service, address, nesting.frames, nesting.apply())
+            return cls(service, address, nesting.frames, nesting.apply(), offset)
+        if isinstance(protocol, Amqp10) and seed % PERIOD == 1:
+            return cls(service, address, *sequence(random, protocol), offset)
 
         frames = protocol.receiver(random) if random.random() < 0.15 else protocol.sender(random)
-        return cls(service, address, frames, Damage(random, protocol, frames).apply())
+        return cls(service, address, frames, Damage(random, protocol, frames).apply(), offset)
 
-    def run(self, offset: int = SIZEGATE_OFFSET) -> list[int]:
-        """Returns the sizes of the messages that have arrived. With an offset of 0, sizegate is left out."""
+    def run(self) -> list[int]:
+        """Returns the sizes of the messages that have arrived."""
         is_receiver = any(frame.name == FEED for frame in self.frames)
         deadline = STALL if self.damage else DEADLINE
         with Client(self.service.port, self.service.protocol(self.address), deadline) as direct:
             direct.converse(direct.protocol.set_up() + ([] if is_receiver else direct.protocol.subscribe()))
-            with Client(self.service.port + offset, self.service.protocol(self.address), deadline) as client:
+            with Client(self.service.port + self.offset, self.service.protocol(self.address), deadline) as client:
                 self.talk(client, direct)
 
             if not is_receiver:
@@ -174,7 +181,7 @@ class Play:
 
 def new_address() -> bytes:
     """All addresses have the same length, so that a seed always has the same lengths."""
-    return b"q%07d" % next(addresses)
+    return QUEUE + b"%07d" % next(addresses)
 
 
 def oversized(sizes: list[int]) -> list[int]:
@@ -183,10 +190,10 @@ def oversized(sizes: list[int]) -> list[int]:
 
 def prove_liveness(service: Service) -> None:
     """Shows that a fitting message passes sizegate in each direction, and that an oversized one would be noticed."""
-    for offset, size in (SIZEGATE_OFFSET, FITTING), (0, OVERSIZED):
+    for offset, size in (HIGHER_RULE, FITTING), (LOWER_RULE, FITTING), (0, OVERSIZED):
         protocol = service.protocol(new_address())
         frames = [*protocol.greeting(), *protocol.message(filler(size)), *protocol.goodbye()]
-        sizes = Play(service, protocol.address, frames, []).run(offset)
+        sizes = Play(service, protocol.address, frames, [], offset).run()
         assert len(sizes) == 1 and sizes[0] > size, f"{service.name}: {size} bytes were sent, and {sizes} arrived"
 
     protocol = service.protocol(new_address())

@@ -14,6 +14,8 @@ FITTING, OVERSIZED = 1_500, 3_000
 """The sizes of payloads. Two fitting ones together exceed the limit too."""
 ROOMY = b"roomy"
 """How the addresses with a higher limit begin."""
+QUEUE = b"q"
+"""How the address of a subscriber begins."""
 MARKER = b"<marker>"
 """The payload of a message that is sent directly to the broker, behind all others."""
 FEED = "(the broker gets messages for this client)"

@@ -121,44 +121,50 @@ fn an_address_and_a_subject_are_found_after_any_sections() {
         &[HEADER, DELIVERY_ANNOTATIONS, MESSAGE_ANNOTATIONS].concat(),
     ] {
         let payload = [before, PROPERTIES, b"\x00\x53\x75\xA0\0"].concat();
-        let len = payload.len();
-        let subject = routing_key(&payload, len, CEILING);
-        assert_eq!(subject, Parsed::Value(Some("s")));
-        // The address ends three bytes before the properties.
-        let end = before.len() + PROPERTIES.len() - 3;
-        for (given, ceiling, answer) in [
-            (len, CEILING, Parsed::Value(Some("q/a"))),
-            (end, CEILING, Parsed::Value(Some("q/a"))),
-            (end - 1, CEILING, Parsed::NeedMore(end)),
-            (len, end, Parsed::Value(Some("q/a"))),
-            (len, end - 1, Parsed::Value(None)),
-            (end - 1, end, Parsed::NeedMore(end)),
+        let end = before.len() + PROPERTIES.len();
+        for (field, name, end) in [
+            (AddressField::To, "q/a", end - 3),
+            (AddressField::Subject, "s", end),
         ] {
-            let found = message_to(&payload[..given], len, ceiling);
-            assert_eq!(found, answer, "{given} of {len} bytes, ceiling {ceiling}");
+            let found = Parsed::Value((Destination::Named(name), end));
+            assert_eq!(first_destination(&payload, field), found);
+            assert_eq!(first_destination(&payload[..end], field), found);
+            assert_eq!(
+                first_destination(&payload[..end - 1], field),
+                Parsed::NeedMore(end)
+            );
         }
         check(laws::amqp10, MESSAGE, &payload);
     }
 }
 
 #[test]
-fn a_missing_or_malformed_address_is_none() {
-    for payload in [
-        &b""[..],
-        b"\x00\x53\x77\xA1\x01x",                     // no properties
-        b"\x00\x53\x73\x45",                          // empty properties
-        b"\x00\x53\x73\xC0\x03\x02\x40\x40",          // only message-id and user-id
-        b"\x00\x53\x73\xC0\x04\x03\x40\x40\x40",      // null
-        b"\x00\x53\x73\xC0\x05\x03\x40\x40\x52\x01",  // a number
-        b"\x00\x53\x73\xC0\x06\x03\x40\x40\xA1\x09x", // longer than the list
-        b"\x00\x53\x73\xC0\x05\x03\x40\x40\xA1\x04xxxxxxxxxx", // longer than the list, with more bytes after it
-        b"\x00\x53\x73\xC0\x09\x03\x40\x40\xA1\x04x",          // longer than the payload
-        b"\x00\xA3\x03x:y\x45",                                // an unknown section
+fn a_missing_address_is_empty_and_a_malformed_one_is_unread() {
+    let missing = [
+        &b"\x00\x53\x77\xA1\x01x"[..],           // no properties
+        b"\x00\x53\x73\x45",                     // empty properties
+        b"\x00\x53\x73\xC0\x03\x02\x40\x40",     // only message-id and user-id
+        b"\x00\x53\x73\xC0\x04\x03\x40\x40\x40", // null
+    ];
+    let malformed = [
+        &b"\x00\x53\x73\xC0\x05\x03\x40\x40\x52\x01"[..], // a number
+        b"\x00\x53\x73\xC0\x06\x03\x40\x40\xA1\x01\xFF",  // not UTF-8
+        b"\x00\x53\x73\xC0\x05\x03\x40\x40\xA1\x04xxxxxxxxxx", // longer than the list
+        b"\x00\xA3\x03x:y\x45",                           // an unknown section
         b"{\"to\": \"json\"}",
         &[&HEADER.repeat(4), PROPERTIES].concat(), // repeated sections
+    ];
+    for (payloads, expected) in [
+        (&missing[..], Destination::Named("")),
+        (&malformed, Destination::Unread),
     ] {
-        let found = message_to(payload, payload.len(), CEILING);
-        assert_eq!(found, Parsed::Value(None), "{payload:02X?}");
-        check(laws::amqp10, MESSAGE, payload);
+        for payload in payloads {
+            let found = first_destination(payload, AddressField::To);
+            assert!(
+                matches!(found, Parsed::Value((it, _)) if it == expected),
+                "{payload:02X?}"
+            );
+            check(laws::amqp10, MESSAGE, payload);
+        }
     }
 }

@@ -31,6 +31,8 @@ pub enum Escalation {
     ReturnJobs,
     /// The receiver has the first frames of the message, so the link is detached.
     ForwardedInPart,
+    /// The receiver has the first bytes of the message's last frame, so the connection is closed.
+    WithinLastFrame,
     /// The sender seems to resend refused messages, so its channel is closed.
     Loop,
     /// The sender's library would take a nack for a broken connection, so its channel is closed.
@@ -50,6 +52,8 @@ pub enum Remedy {
     ExemptMirror,
     /// A rule for the user would raise the limit, but the token in the password does not prove that user.
     ProveUser,
+    /// sizegate cannot read an address of the message, so it has applied the sender's smallest limit.
+    ReadableAddress,
 }
 
 /// Why the sender of a refused message may believe that it has arrived.
@@ -87,6 +91,9 @@ impl Remedy {
             Self::ProveUser => "the rule for this user cannot raise the limit, because the password is a token that does not \
                 prove the user name; give the token a claim sub that equals the name, or write a rule for the address"
                 .into(),
+            Self::ReadableAddress => "sizegate cannot read the address of this message, so the sender's smallest limit applies; \
+                send well-formed messages with the address in their first --max-control-size bytes, or give the link an address"
+                .into(),
             Self::ExemptMirror => format!("the mirror now lacks this message; --limit {selector}=0 would exempt it"),
         }
     }
@@ -105,6 +112,9 @@ impl Escalation {
             ),
             Self::ForwardedInPart => {
                 "the receiver already has a part of this message, and only a detach makes it discard that part".into()
+            }
+            Self::WithinLastFrame => {
+                "a further address stands deep in the last frame, and only a close makes the broker discard that frame".into()
             }
             Self::Loop => format!(
                 "the channel is closed because the sender seems to resend refused messages: 10 in a row had the same size \

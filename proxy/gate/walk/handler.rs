@@ -42,7 +42,13 @@ pub(crate) trait FrameHandler: EndHandler + PacedHandler + Send + 'static {
     /// Updates the state that depends on the limits, after they have changed.
     fn apply_limits(&mut self) {}
 
-    // 2. The action after a decision.
+    // 2. The open decision, and the action after it.
+
+    /// Looks at the next [watched](Decision::watched) bytes. Returns how many of the `left` watched bytes may pass, which
+    /// are at least these. `None` if the protocol has replaced the decision instead.
+    fn watch(&mut self, _bytes: &[u8], left: u64, _recorder: &mut Recorder<'_>) -> Option<u64> {
+        Some(left)
+    }
 
     /// Whether the action after a decision may run now.
     fn may_continue(&self, _from: Side, _then: &Self::FollowUp) -> bool {
@@ -232,6 +238,14 @@ impl<T> Stream<T> {
         self.unfinished.abandon();
     }
 
+    /// Whether the next bytes are [watched](Decision::watched). Their receiver has got a part of their frame.
+    #[inline]
+    pub(crate) fn is_watched(&self) -> bool {
+        (self.decision.as_ref()).is_some_and(|it| {
+            it.watched > 0 && it.watched == it.forward && it.drop == 0 && it.inject.is_empty()
+        })
+    }
+
     /// The bytes that are missing from a frame that is being dropped.
     pub(crate) fn left_to_drop(&self) -> u64 {
         self.dropping
@@ -254,6 +268,8 @@ pub(crate) struct Decision<T> {
     pub(crate) inject: Vec<u8>,
     /// Bytes to forward after them.
     pub(crate) forward: u64,
+    /// The last of these, which [`FrameHandler::watch`] sees before they pass; `watched <= forward`.
+    pub(crate) watched: u64,
     /// The action that follows.
     pub(crate) then: Option<T>,
 }
@@ -272,6 +288,7 @@ impl<T> Decision<T> {
             is_kept: false,
             inject,
             forward: forward as u64,
+            watched: 0,
             then: None,
         }
     }

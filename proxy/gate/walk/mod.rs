@@ -101,7 +101,7 @@ fn is_pending<P: FrameHandler>(protocol: &P, from: Side) -> bool {
     let stream = protocol.stream(from);
     let is_decided = stream.decision.is_some() && !is_blocked(protocol, from);
     let is_ready = (is_decided || protocol.has_own_step(from)) && stream.dropping == 0;
-    is_ready || can_send(protocol, from.other())
+    (is_ready || can_send(protocol, from.other())) && !stream.is_watched()
 }
 
 /// Whether sizegate has frames for a side, and may send them now.
@@ -121,7 +121,7 @@ fn carry_out<P: FrameHandler>(
     protocol: &mut P,
     from: Side,
     input: &[u8],
-    meter: &mut Meter,
+    recorder: &mut Recorder<'_>,
     inject: &mut Vec<u8>,
 ) -> Option<Step> {
     while let Stream {
@@ -140,7 +140,7 @@ fn carry_out<P: FrameHandler>(
             // Only the bytes that have arrived are dropped, so that the other side can be sent frames meanwhile.
             let arrived = (*dropping).min(input.len() as u64);
             if arrived < *dropping
-                && let Some(step) = send_frames(protocol, from.other(), meter, inject)
+                && let Some(step) = send_frames(protocol, from.other(), recorder, inject)
             {
                 return Some(step);
             }
@@ -154,11 +154,19 @@ fn carry_out<P: FrameHandler>(
         if !decision.inject.is_empty() {
             std::mem::swap(inject, &mut decision.inject);
             // These bytes stand for a frame of the peer, so they count as its traffic.
-            meter.released(from.direction(), inject.len() as u64);
+            recorder.released(from.direction(), inject.len() as u64);
             return Some(Step::Inject);
         }
-        if decision.forward > 0 {
-            return Some(Step::Forward(std::mem::take(&mut decision.forward)));
+        if decision.forward > decision.watched {
+            let forward = std::mem::replace(&mut decision.forward, decision.watched);
+            return Some(Step::Forward(forward - decision.watched));
+        }
+        if decision.watched > 0 {
+            let left = decision.watched;
+            match watch(protocol, from, input, left, recorder) {
+                None => continue,
+                step => return step,
+            }
         }
 
         if is_blocked(protocol, from) {
@@ -172,11 +180,33 @@ fn carry_out<P: FrameHandler>(
         let stream = protocol.stream_mut(from);
         match next {
             Some(next) => stream.decision = Some(Box::new(next)),
-            None => stream.unfinished.decision_done(from.direction(), meter),
+            None => stream.unfinished.decision_done(from.direction(), recorder),
         }
     }
 
     None
+}
+
+/// Forwards as many of the `left` watched bytes as the protocol allows. `None` if it has replaced the decision.
+#[inline(never)]
+fn watch<P: FrameHandler>(
+    protocol: &mut P,
+    from: Side,
+    input: &[u8],
+    left: u64,
+    recorder: &mut Recorder<'_>,
+) -> Option<Step> {
+    if input.is_empty() {
+        return Some(Step::More(1));
+    }
+    let arrived = input.get(..usize::try_from(left).unwrap_or(usize::MAX));
+    let passing = protocol.watch(arrived.unwrap_or(input), left, recorder)?;
+
+    let decision = protocol.stream_mut(from).decision.as_mut();
+    let decision = decision.expect("the decision is open");
+    decision.watched -= passing;
+    decision.forward -= passing;
+    Some(Step::Forward(passing))
 }
 
 /// Counts bytes of the frame that is being dropped, and returns how many are left.

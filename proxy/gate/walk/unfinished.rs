@@ -77,8 +77,8 @@ impl Unfinished {
         }
     }
 
-    /// Records that the rest of the latest decision's bytes will not arrive.
-    pub(super) fn abandon(&mut self) {
+    /// Records that the rest of the latest decision's bytes will not arrive, or that their message is refused after all.
+    pub(crate) fn abandon(&mut self) {
         self.ending = None;
     }
 

@@ -182,7 +182,8 @@ impl<P: FrameHandler> Gate for P {
         match &stream.decision {
             _ if self.guard().is_unread() => Outline::REST,
             Some(decision) if stream.dropping > 0 || !decision.is_done() => Outline::Part(
-                usize::try_from(stream.dropping + decision.drop).unwrap_or(usize::MAX),
+                usize::try_from(stream.dropping + decision.drop + decision.watched)
+                    .unwrap_or(usize::MAX),
             ),
             // The action after a decision may take further bytes.
             Some(_) => Outline::Part(0),

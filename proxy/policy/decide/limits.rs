@@ -299,6 +299,17 @@ impl Limits {
             .largest(self.applicable.of(direction), self.syntax)
     }
 
+    /// The limit that sets the [floor](Limits::floor). It applies to a message whose address is not known.
+    pub fn smallest(&self, direction: Direction) -> &Limit {
+        let smallest = |applicable: &'_ ByDirection<ApplicableRules>| {
+            (self.sizes(direction)).smallest(applicable.of(direction), self.syntax)
+        };
+        let others = self.others.iter().map(|(_, it)| smallest(it));
+        others.fold(smallest(&self.applicable), |least, other| {
+            std::cmp::min_by_key(least, other, |limit| limit.ceiling())
+        })
+    }
+
     /// Each limit that can apply to the client's own names.
     pub fn all(&self, direction: Direction) -> impl Iterator<Item = &Limit> {
         self.sizes(direction)

@@ -74,8 +74,8 @@ impl Extremes {
 pub(super) struct ApplicableRules {
     /// The smallest of these limits. A message of this size is always allowed.
     pub(super) floor: u64,
-    /// The rule with the largest of these limits.
-    largest: Position,
+    /// The rules with the smallest and the largest of these limits.
+    extremes: Extremes,
     /// The rule that applies if no rule with an address matches.
     everywhere: Position,
     /// The scopes of the client that have a rule with an address and with a higher precedence than
@@ -120,7 +120,7 @@ impl SizeRules {
         let extremes = of_scopes.fold(Extremes::of(everywhere), |all, own| all.and(*own, ceiling));
         ApplicableRules {
             floor: ceiling(extremes.smallest),
-            largest: extremes.largest,
+            extremes,
             everywhere,
             scopes: scopes.into(),
         }
@@ -158,7 +158,12 @@ impl SizeRules {
 
     /// The largest limit that can apply to a client.
     pub(super) fn largest(&self, applicable: &ApplicableRules, syntax: AddressSyntax) -> &Limit {
-        self.limit(self.set.table(syntax).rule(applicable.largest))
+        self.limit(self.set.table(syntax).rule(applicable.extremes.largest))
+    }
+
+    /// The smallest one.
+    pub(super) fn smallest(&self, applicable: &ApplicableRules, syntax: AddressSyntax) -> &Limit {
+        self.limit(self.set.table(syntax).rule(applicable.extremes.smallest))
     }
 
     #[inline]

@@ -21,9 +21,9 @@ mod terms;
 // Imports for the harness.
 use gate::{
     ControlExcess, Ending, Gate, GateEvent, Hints, LoginOutcome, LoginReport, Meter, NotAccepted,
-    Notice, Observer, Recorder, Refusal, Side, Step, TableGrowth,
+    Notice, Observer, Recorder, Refusal, Retry, Side, Step, TableGrowth,
 };
-use policy::{Direction, JudgedMessage};
+use policy::{Direction, JudgedMessage, Load, RuleLabel};
 
 use super::script::Script;
 use laws::Dialect;

@@ -1,11 +1,14 @@
 //! AMQP 1.0: the frames of a stream, their performatives, and the sections of a message.
 
+use std::ops::ControlFlow;
+
 use parsers::Parsed;
 use parsers::amqp10::{
-    Annotations, Channel, Close, Detach, Edit, End, Fault, FrameHeader, FrameType, Malformed,
-    Mechanism, Performative, TransactionRequest, Transfer, WholeDelivery, annotations,
-    common_transfer, delivery_state, frame_header, identity, message_size, message_to,
-    performative, protocol_header, transaction_request, whole_delivery,
+    AddressField, Annotations, Channel, Close, Destination, Detach, Edit, End, Fault, FrameHeader,
+    FrameType, Malformed, Mechanism, Performative, Reading, SectionWalk, TransactionRequest,
+    Transfer, WholeDelivery, annotations, common_transfer, delivery_state, first_destination,
+    frame_header, identity, message_size, performative, protocol_header, transaction_request,
+    whole_delivery,
 };
 
 use super::super::encode::amqp10 as encode;
@@ -199,11 +202,11 @@ fn message(payload: &[u8]) {
         assert_eq!(same, txn_id);
     }
     cuts_do_not_matter(payload, usize::MAX, |part| Ok::<_, ()>(message_size(part)));
-    for ceiling in [usize::MAX, 30] {
-        let end = payload.len().min(ceiling);
-        cuts_do_not_matter(payload, end, |part| {
-            Ok::<_, ()>(message_to(part, payload.len(), ceiling))
+    for field in [AddressField::To, AddressField::Subject] {
+        cuts_do_not_matter(payload, usize::MAX, |part| {
+            Ok::<_, ()>(first_destination(part, field))
         });
+        destinations_agree(payload, field);
     }
     let read = |part| {
         annotations(part).map(|answer| match answer {
@@ -222,6 +225,32 @@ fn message(payload: &[u8]) {
         }
     } else if let Some(edit) = found.without(KEY) {
         edited(payload, &edit);
+    }
+}
+
+/// Checks that the walk over all sections finds the same destinations however the payload is cut, and begins with the one
+/// in its head.
+fn destinations_agree(payload: &[u8], field: AddressField) {
+    let owned = |destination: Destination<'_>| match destination {
+        Destination::Named(name) => Some(name.to_owned()),
+        Destination::Unread => None,
+    };
+    let [whole, bytes] = [payload.len().max(1), 1].map(|piece| {
+        let (mut walk, mut found) = (SectionWalk::new(field, Reading::Strict), Vec::new());
+        for part in payload.chunks(piece) {
+            let _: ControlFlow<()> = walk.read(part, |destination| {
+                found.push(owned(destination));
+                ControlFlow::Continue(())
+            });
+        }
+        found
+    });
+    assert_eq!(whole, bytes);
+
+    if let (Parsed::Value((first @ Destination::Named(_), _)), [found @ Some(_), ..]) =
+        (first_destination(payload, field), &whole[..])
+    {
+        assert_eq!(owned(first), *found);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use parsers::amqp091::{
     Channel, ContentHeader, Deliver, FrameHeader, FrameType, GetOk, Method, Publish,
-    content_header, copies, frame_header,
+    content_header, copies, frame_header, may_hide_copies,
 };
 use policy::{AmqpSize, Limit, Verdict};
 
@@ -82,7 +82,7 @@ impl<'a> ContentMethod<'a> {
     }
 
     /// Judges a message with these properties. It has to be within the limits of all addresses that it
-    /// is routed to. `address` is set to the last one that was checked.
+    /// is routed to, and within the smallest limit if one of them cannot be read. `address` is set to the last one that was checked.
     pub(super) fn judge<'l>(
         &self,
         limits: &'l Limits,
@@ -109,15 +109,17 @@ impl<'a> ContentMethod<'a> {
             return verdict;
         }
 
-        let mut verdict = Verdict::Allowed;
         for key in std::iter::once(routing_key).chain(copies(properties)) {
             write_address(exchange, key, address);
-            verdict = limits.judge(direction, address, size);
+            let verdict = limits.judge(direction, address, size);
             if verdict != Verdict::Allowed {
-                break;
+                return verdict;
             }
         }
-        verdict
+        match !limits.allow_anywhere(direction, size) && may_hide_copies(properties) {
+            true => limits.weigh(limits.smallest(direction), size),
+            false => Verdict::Allowed,
+        }
     }
 
     /// Whether it may have routing keys in `CC` or `BCC`. `properties` is none if these were not read.

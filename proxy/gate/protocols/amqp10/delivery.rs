@@ -1,17 +1,15 @@
 //! One delivery: its size, and what happens to its frames.
 
-use parsers::Parsed;
-use parsers::amqp10::{Edit, Transfer, condition, ends_addresses};
+use parsers::amqp10::{Destination, Edit, Transfer, condition};
 use policy::{Action, Limit, Mode, OnOversize};
 
-use super::Halt;
 use super::answer::RefusalOutcome;
 use super::head::Announced;
 use super::incoming::{IncomingTransfer, txn_id};
 use super::presettled::{How, RESTORED, Rewrite};
 use super::refuse::{Cause, OwnFrame, OwnOutcome, close, close_for};
 use super::reports::Precision;
-use crate::contract::{Escalation, Meter, Recorder, RefusalReason, Retry, Side};
+use crate::contract::{Escalation, Meter, Recorder, RefusalReason, Remedy, Retry, Side};
 use crate::guard::{Circumstances, Excess, Guard};
 use crate::walk::{LastFrame, Unfinished};
 
@@ -39,6 +37,10 @@ pub(super) struct Delivery {
     txn_id: Option<Box<[u8]>>,
     /// The limit that applies to it; none on a link without limits.
     limit: Option<Limit>,
+    /// Whether that limit is the client's smallest only because an address cannot be read.
+    is_address_assumed: bool,
+    /// Whether its payload is searched for further addresses.
+    is_searched: bool,
     rate: RateVerdict,
     /// The action, once it is over its limit. A dry run only reports it.
     action: Option<Action>,
@@ -54,11 +56,14 @@ pub(super) struct Delivery {
     answer: RefusalOutcome,
 }
 
-/// What the sender's refusing rates have made of a delivery, at its first frame.
+/// What the sender's refusing rates have made of a delivery. They judge it once, usually at its first frame.
 #[derive(Clone, Copy, Debug, Default)]
 enum RateVerdict {
     #[default]
-    Unjudged,
+    NoRate,
+    /// All its addresses so far take requests to the broker.
+    Exempt,
+    Due,
     /// Its frames are charged as they pass, also if it outgrows the allowance. Refusing it then would cost its link.
     Within,
     /// The limit of the delivery then has the rule of that rate.
@@ -110,9 +115,43 @@ impl Delivery {
         self.limit.is_some() && (may_exceed() || self.is_over_rate())
     }
 
-    /// Judges it by the sender's rates, with the size that its first frame shows.
-    #[cold]
+    pub(super) fn exempt_from_rates(&mut self) {
+        self.rate = RateVerdict::Exempt;
+    }
+
+    pub(super) fn subject_to_rates(&mut self) {
+        self.rate = RateVerdict::Due;
+    }
+
+    pub(super) fn is_exempt_from_rates(&self) -> bool {
+        matches!(self.rate, RateVerdict::Exempt)
+    }
+
+    /// Subjects it to the rates if it was exempt, and returns whether it was.
+    pub(super) fn end_exemption(&mut self) -> bool {
+        let was_exempt = self.is_exempt_from_rates();
+        if was_exempt {
+            self.subject_to_rates();
+        }
+        was_exempt
+    }
+
+    /// Judges it by the sender's rates if its exemption has ended, and charges them for the frames that have passed.
+    pub(super) fn judge_late_by_rate(&mut self, guard: &Guard, recorder: &mut Recorder<'_>) {
+        if let RateVerdict::Due = self.rate {
+            self.judge_by_rate(self.size(), guard, recorder);
+            if !self.is_over_rate() {
+                recorder.charge_rates(1, self.bytes);
+            }
+        }
+    }
+
+    /// Judges it by the sender's rates if that is due, with the size that is known.
+    #[inline]
     pub(super) fn judge_by_rate(&mut self, size: u64, guard: &Guard, recorder: &Recorder<'_>) {
+        let RateVerdict::Due = self.rate else {
+            return;
+        };
         let by_size = (guard.limits().zip(self.limit.as_ref()))
             .and_then(|(limits, limit)| Excess::of(limits.weigh(limit, size), size));
         self.rate = match guard.judge_by_rate(by_size, size, size, recorder) {
@@ -198,30 +237,38 @@ impl Delivery {
         self.bytes.saturating_sub(self.shortening.into())
     }
 
-    /// Reads a later frame. If that may bring another address, the first one no longer raises the limit.
-    pub(super) fn read_on(
-        &mut self,
-        incoming: &IncomingTransfer<'_>,
-        guard: &Guard,
-    ) -> Result<(), Halt> {
-        let (Announced::Open(size), 1..) = (self.announced, incoming.payload_len()) else {
-            return Ok(());
-        };
-        let is_certain = match ends_addresses(incoming.payload(), incoming.payload_len()) {
-            Parsed::Value(is_certain) => is_certain,
-            Parsed::NeedMore(len) => {
-                return Err(Halt::NeedMore(incoming.transfer.payload_at + len));
-            }
-        };
+    /// The largest size that its limit allows.
+    pub(super) fn ceiling(&self) -> u64 {
+        self.limit.as_ref().map_or(u64::MAX, Limit::ceiling)
+    }
 
-        self.announced = Announced::AtLeast(size);
-        if let (false, Some(own), Some(limits)) = (is_certain, &mut self.limit, guard.limits()) {
-            let without_address = limits.limit(incoming.from.direction(), b"");
-            if without_address.ceiling() < own.ceiling() {
-                *own = without_address.clone();
-            }
-        }
-        Ok(())
+    /// Replaces its limit by that of a destination in its payload.
+    pub(super) fn set_limit(&mut self, limit: &Limit, destination: Destination<'_>) {
+        self.limit = Some(limit.clone());
+        self.is_address_assumed = destination == Destination::Unread;
+    }
+
+    pub(super) fn assume_address(&mut self) {
+        self.is_address_assumed = true;
+    }
+
+    /// The remedy for its refusal, if the operator has one.
+    pub(super) fn remedy(&self) -> Option<Remedy> {
+        (self.is_address_assumed && !self.is_over_rate()).then_some(Remedy::ReadableAddress)
+    }
+
+    pub(super) fn begin_search(&mut self) {
+        self.is_searched = true;
+    }
+
+    pub(super) fn end_search(&mut self) {
+        self.is_searched = false;
+    }
+
+    /// Whether its payload is searched for further addresses. That ends once it is over a limit or beyond a rate.
+    #[inline]
+    pub(super) fn is_searched(&self) -> bool {
+        self.is_searched && self.action.is_none() && !self.is_over_rate()
     }
 
     /// Counts a frame.
@@ -245,7 +292,7 @@ impl Delivery {
         let excess = match self.rate {
             _ if self.action.is_some() => return None,
             RateVerdict::Beyond(_) => self.excess_by_rate(guard.settings().policy.mode())?,
-            RateVerdict::Unjudged | RateVerdict::Within => Excess {
+            _ => Excess {
                 limit: self.exceeded()?.clone(),
                 reason: RefusalReason::Size,
                 verdict: guard.verdict_on_excess(),
@@ -369,20 +416,15 @@ impl Delivery {
     /// Counts the message with its last frame, unless it was aborted or has a report.
     pub(super) fn record(
         &self,
-        last: &IncomingTransfer<'_>,
+        sender: Side,
+        frame: LastFrame,
         unfinished: &mut Unfinished,
         meter: &mut Meter,
     ) {
         if self.is_allowed() {
             meter.own[RESTORED] += i64::from(self.is(How::Restored));
-            let (direction, size) = (last.from.direction(), self.size_so_far());
             unfinished.begin();
-            unfinished.end(
-                direction,
-                size,
-                LastFrame::of(last.len(), last.input),
-                meter,
-            );
+            unfinished.end(sender.direction(), self.size_so_far(), frame, meter);
         }
     }
 

@@ -7,13 +7,14 @@ use std::borrow::Cow;
 
 use parsers::Parsed;
 use parsers::amqp10::{
-    Descriptor, FrameHeader, frame_header, message_ids, message_size, performative,
-    size_before_body,
+    Descriptor, FrameHeader, MAX_DATA_HEAD, envelope_len, frame_header, message_ids, message_size,
+    performative, size_before_body,
 };
 
 use super::Halt;
 use super::incoming::IncomingTransfer;
 use crate::contract::RefusedIds;
+use crate::guard::Guard;
 
 /// The first bytes of a delivery's payload.
 #[derive(Debug)]
@@ -31,8 +32,6 @@ pub(super) enum Announced {
     Whole(u64),
     /// The body begins beyond the bytes that were read, for example behind a huge property.
     AtLeast(u64),
-    /// The first frame has ended behind the properties that have raised the limit. The next could bring other ones.
-    Open(u64),
 }
 
 impl Default for Announced {
@@ -43,9 +42,14 @@ impl Default for Announced {
 
 impl Announced {
     pub(super) fn size(self) -> u64 {
-        let (Self::Whole(size) | Self::AtLeast(size) | Self::Open(size)) = self;
+        let (Self::Whole(size) | Self::AtLeast(size)) = self;
         size
     }
+}
+
+/// The most bytes of a payload that are awaited for its size and its first address.
+pub(super) fn head_ceiling(incoming: &IncomingTransfer<'_>, guard: &Guard) -> usize {
+    (guard.max_control_size()).saturating_sub(incoming.transfer.payload_at)
 }
 
 /// Reads the first sections of a delivery, up to `ceiling` bytes and as many frames as the sender may
@@ -55,7 +59,9 @@ pub(super) fn head<'a>(
     ceiling: usize,
     frames: i64,
 ) -> Result<MessageHead<'a>, Halt> {
-    let mut payload = Cow::Borrowed(incoming.payload());
+    // Bytes beyond the ceiling are ignored, so that the result does not depend on how the stream was cut.
+    let arrived = incoming.payload();
+    let mut payload = Cow::Borrowed(arrived.get(..ceiling).unwrap_or(arrived));
     let mut len = incoming.payload_len();
     // Messages of another format are not AMQP 1.0 messages (§3.2.16).
     if incoming.is_last() || incoming.transfer.message_format.unwrap_or(0) != 0 {
@@ -96,6 +102,27 @@ pub(super) fn ids(
         Parsed::Value(ids) => Ok(RefusedIds::of(ids)),
         Parsed::NeedMore(bytes) => Err(Halt::NeedMore(incoming.transfer.payload_at + bytes)),
     }
+}
+
+/// The bytes of a delivery that a receive limit ignores, so that a message that has fitted a send limit also fits an equal
+/// receive limit. A publisher can write such sections too, so they are ignored only up to a bound.
+pub(super) fn envelope(
+    incoming: &IncomingTransfer<'_>,
+    ceiling: usize,
+    frames: i64,
+) -> Result<u16, Halt> {
+    let head = head(incoming, ceiling, frames)?;
+    let len = match envelope_len(&head.payload, MAX_ENVELOPE) {
+        Parsed::Value(len) => len,
+        Parsed::NeedMore(len) if len <= head.len.min(ceiling) => {
+            return Err(Halt::NeedMore(incoming.transfer.payload_at + len));
+        }
+        // Sections that are longer than their message are none.
+        Parsed::NeedMore(_) if incoming.is_last() => 0,
+        // The envelope continues in a frame that cannot be awaited.
+        Parsed::NeedMore(_) => MAX_ENVELOPE + MAX_DATA_HEAD,
+    };
+    Ok(len as u16)
 }
 
 /// Appends the payload of further frames until it contains the size. `None` if the missing frames are not to be waited
@@ -155,3 +182,6 @@ fn spread(
         }
     }
 }
+
+/// RabbitMQ adds the exchange and the routing key, each of up to 255 bytes.
+const MAX_ENVELOPE: usize = 1_024;

@@ -2,7 +2,7 @@
 
 use parsers::Parsed;
 use parsers::amqp10::{
-    Annotations, DeliveryState, FrameHeader, Transfer, annotations, delivery_state, envelope_len,
+    Annotations, DeliveryState, FrameHeader, Transfer, annotations, delivery_state,
 };
 
 use super::Halt;
@@ -56,22 +56,6 @@ impl<'a> IncomingTransfer<'a> {
         }
     }
 
-    /// The bytes of this first frame that a receive limit ignores, so that a message that has fitted a send limit also
-    /// fits an equal receive limit. A publisher can write such sections too, so they are ignored only up to a bound.
-    pub(super) fn envelope_len(&self, ceiling: usize) -> Result<u16, Halt> {
-        let readable = self.payload_len().min(ceiling);
-        let payload = self.payload();
-        let payload = payload.get(..readable).unwrap_or(payload);
-        match envelope_len(payload, MAX_ENVELOPE.into()) {
-            Parsed::Value(len) => Ok(len as u16),
-            Parsed::NeedMore(len) if len <= readable => {
-                Err(Halt::NeedMore(self.transfer.payload_at + len))
-            }
-            // The envelope continues in the next frame.
-            Parsed::NeedMore(len) => Ok(len.min(MAX_ENVELOPE.into()) as u16),
-        }
-    }
-
     /// Whether it must not be forwarded without a link, because a broker might read it as a message that was not counted.
     pub(super) fn needs_link(&self, guard: &Guard) -> bool {
         self.from == Side::Client && !guard.only_observes()
@@ -91,6 +75,3 @@ pub(super) fn txn_id<'a>(transfer: &Transfer<'a>) -> Option<&'a [u8]> {
         _ => None,
     }
 }
-
-/// RabbitMQ adds the exchange and the routing key, each of up to 255 bytes.
-const MAX_ENVELOPE: u16 = 1_024;

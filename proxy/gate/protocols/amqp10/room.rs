@@ -33,8 +33,8 @@ pub(super) struct LinkShare {
     pub(super) has_tables: bool,
     pub(super) capacity: usize,
     pub(super) links: usize,
-    /// The bytes of their names and addresses.
-    pub(super) text_len: usize,
+    /// The bytes of their names, their addresses, and their searches for further addresses.
+    pub(super) heap_len: usize,
 }
 
 impl LinkRoom {
@@ -121,7 +121,7 @@ impl LinkShare {
     /// Free places do not count. The kernel charges none that was never used, and an estimate that is too high would
     /// close an application that fits.
     fn weight(self) -> usize {
-        usize::from(self.has_tables) * TABLE_BYTES + self.links * LINK_BYTES + self.text_len
+        usize::from(self.has_tables) * TABLE_BYTES + self.links * LINK_BYTES + self.heap_len
     }
 }
 

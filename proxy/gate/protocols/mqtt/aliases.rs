@@ -24,6 +24,8 @@ pub(super) struct Aliases {
 pub(super) struct Alias {
     pub(super) topic_len: u16,
     pub(super) receiver: ReceiverAlias,
+    /// The lowest limit of all topics that it has had, in bytes.
+    pub(super) lowest_limit: u32,
 }
 
 /// Whether the receiver knows the topic of an alias.
@@ -47,13 +49,21 @@ impl Aliases {
         Some((*known, self.topics.get(&alias).map(|topic| &**topic)))
     }
 
-    /// Sets the topic of an alias.
-    pub(super) fn set(&mut self, alias: NonZeroU16, topic: &[u8], receiver: ReceiverAlias) {
+    /// Sets the topic of an alias. `limit` is that of the topic.
+    pub(super) fn set(
+        &mut self,
+        alias: NonZeroU16,
+        topic: &[u8],
+        limit: u32,
+        receiver: ReceiverAlias,
+    ) {
         // The length of a topic has two bytes.
         let topic_len = topic.len() as u16;
+        let earlier = self.set.get(&alias).map_or(u32::MAX, |it| it.lowest_limit);
         let known = Alias {
             topic_len,
             receiver,
+            lowest_limit: earlier.min(limit),
         };
         self.set.insert(alias, known);
         let old = self.topics.get(&alias);
@@ -95,11 +105,12 @@ mod tests {
     #[test]
     fn an_alias_stands_for_the_last_topic_it_was_given() {
         let mut aliases = Aliases::default();
-        aliases.set(alias(1), b"a", ReceiverAlias::Known);
-        aliases.set(alias(1), b"bc", ReceiverAlias::Unknown);
+        aliases.set(alias(1), b"a", 20, ReceiverAlias::Known);
+        aliases.set(alias(1), b"bc", 30, ReceiverAlias::Unknown);
         let mut known = Alias {
             topic_len: 2,
             receiver: ReceiverAlias::Unknown,
+            lowest_limit: 20,
         };
         assert_eq!(aliases.get(alias(1)), Some((known, Some(&b"bc"[..]))));
         aliases.receiver_knows(alias(1));
@@ -113,7 +124,7 @@ mod tests {
         let mut aliases = Aliases::default();
         for number in 1..=u16::MAX {
             let topic = vec![b't'; usize::from(number % 2_000)];
-            aliases.set(alias(number), &topic, ReceiverAlias::Known);
+            aliases.set(alias(number), &topic, 20, ReceiverAlias::Known);
         }
         let taken = aliases.topics.values().map(|topic| topic.len() + EACH);
         assert_eq!(taken.sum::<usize>(), aliases.bytes);
@@ -129,9 +140,9 @@ mod tests {
     fn long_topics_take_no_room_from_the_others() {
         let mut aliases = Aliases::default();
         for number in 1..=100 {
-            aliases.set(alias(number), &[b't'; 60_000], ReceiverAlias::Unknown);
+            aliases.set(alias(number), &[b't'; 60_000], 20, ReceiverAlias::Unknown);
         }
-        aliases.set(alias(101), b"alarm", ReceiverAlias::Unknown);
+        aliases.set(alias(101), b"alarm", 20, ReceiverAlias::Unknown);
         assert_eq!(aliases.get(alias(100)).unwrap().1, None);
         assert_eq!(aliases.get(alias(101)).unwrap().1, Some(&b"alarm"[..]));
     }

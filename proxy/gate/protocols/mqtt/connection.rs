@@ -56,6 +56,8 @@ pub(super) struct Connection {
     pub(super) longest_request: u32,
     /// Whether the client has sent a control packet for which a broker may end the connection.
     pub(super) has_odd_packet: bool,
+    /// The zeros that the client has sent since its last packet; at most [`MAX_ZEROS`](super::surplus::MAX_ZEROS).
+    pub(super) zeros: u16,
     /// Set if the client seems to be Paho Java 3.
     pub(super) paho_java: Option<Box<PahoJava>>,
 }
@@ -98,6 +100,7 @@ impl Connection {
             advertised: None,
             longest_request: 0,
             has_odd_packet: false,
+            zeros: 0,
             paho_java: None,
         }
     }

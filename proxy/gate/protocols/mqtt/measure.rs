@@ -3,7 +3,7 @@
 use std::num::NonZeroU16;
 
 use parsers::mqtt::{Fault, FixedHeader, Publish, packet_len, publish_properties};
-use policy::{ByteSize, Limit, OnOversize};
+use policy::{ByteSize, Limit, Mode, OnOversize};
 
 use super::aliases::{Aliases, ReceiverAlias};
 use super::client::Client;
@@ -38,13 +38,15 @@ pub(super) struct Measured<'a> {
 /// What a PUBLISH does with topic aliases.
 #[derive(Clone, Copy)]
 pub(super) enum AliasUse {
-    /// It has no alias, or uses one that needs no care.
+    /// It has no alias, or one that was never set.
     None,
+    /// It uses an alias that its receiver was sent, and whose topics so far have had this lowest limit.
+    Uses(NonZeroU16, u32),
     /// It assigns its topic to this alias.
     Sets(NonZeroU16),
     /// It may do that in properties that are too long to be read at once.
     MaySet,
-    /// It uses an alias that its receiver does not know.
+    /// It uses an alias that its receiver may not know.
     NeedsRepair(NonZeroU16),
 }
 
@@ -117,6 +119,13 @@ impl<'a> Measured<'a> {
             }
         };
 
+        // EMQX skips the alias of a PUBLISH beyond its own rate, so it may still have an earlier topic with a lower limit.
+        // mosquitto, RabbitMQ and Artemis set the alias before any such check.
+        let alias = match alias {
+            AliasUse::Uses(alias, lowest) if judged > lowest.into() => AliasUse::NeedsRepair(alias),
+            alias => alias,
+        };
+
         let len = match alias {
             AliasUse::NeedsRepair(_) => whole_len,
             _ => header.packet_len(),
@@ -160,7 +169,13 @@ impl<'a> Measured<'a> {
             return Excess::of(verdict, size as u64).zip(Some(OnOversize::Reject));
         }
 
-        let verdict = limits.judge(direction, self.topic.text(), self.judged);
+        let verdict = match self.topic.text() {
+            // A broker that accepts such a message has found its topic elsewhere, as in an alias of an earlier connection.
+            b"" if head.from == Side::Client => {
+                limits.weigh(limits.smallest(direction), self.judged)
+            }
+            topic => limits.judge(direction, topic, self.judged),
+        };
         let excess = Excess::of(verdict, self.size);
         if excess.is_some() || head.from == Side::Client {
             return excess.zip(Some(guard.on_oversize()));
@@ -170,6 +185,21 @@ impl<'a> Measured<'a> {
         // (MQTT 5.0 §3.1.2.11.4). Its length is the one that would be sent.
         let verdict = client.own_verdict(limits, self.len);
         Excess::of(verdict, self.len as u64).zip(Some(OnOversize::Reject))
+    }
+}
+
+/// The limit to remember for the topic of a side's alias: the enforced one, if another topic could have a higher one.
+pub(super) fn limit_of_alias(guard: &Guard, from: Side, topic: &[u8]) -> u32 {
+    match guard.limits() {
+        Some(limits)
+            if from == Side::Client
+                && guard.heeds_addresses(from)
+                && limits.mode() == Mode::Enforce =>
+        {
+            let ceiling = limits.limit(from.direction(), topic).ceiling();
+            ceiling.try_into().unwrap_or(u32::MAX)
+        }
+        _ => u32::MAX,
     }
 }
 
@@ -204,6 +234,9 @@ fn topic<'a>(
     if read.len < properties.len() && head.from == Side::Client {
         return Err(Fault::UnreadableProperty.into());
     }
+    if read.has_second_alias && head.from == Side::Client {
+        return Err(Fault::SecondAlias.into());
+    }
 
     let Some(alias) = read.topic_alias().filter(|_| sender.has_aliases) else {
         return Ok((own, AliasUse::None));
@@ -217,12 +250,12 @@ fn topic<'a>(
         .as_ref()
         .and_then(|aliases| aliases.get(alias))
     else {
-        // The receiver will refuse an alias that was never set.
+        // The alias was never set, so the message keeps its empty topic.
         return Ok((own, AliasUse::None));
     };
     let topic = kept.map_or(Topic::Forgotten(known.topic_len.into()), Topic::Known);
     Ok(match known.receiver {
-        ReceiverAlias::Known => (topic, AliasUse::None),
+        ReceiverAlias::Known => (topic, AliasUse::Uses(alias, known.lowest_limit)),
         ReceiverAlias::Unknown => (topic, AliasUse::NeedsRepair(alias)),
     })
 }

@@ -97,6 +97,9 @@ enum Fault {
     /// A second CONNECT could name another client, and its Will is another message.
     #[error("second CONNECT on one connection")]
     SecondConnect,
+    /// Skipping them costs time, and no library writes so many.
+    #[error("more than {} zeros between two packets", surplus::MAX_ZEROS)]
+    EndlessZeros,
 }
 
 impl<T> From<parsers::mqtt::Fault> for walk::Halt<T, Fault> {

@@ -61,6 +61,10 @@ impl Connection {
             _ => return Err(Halt::Wait),
         };
 
+        if self.zeros > 0 && from == Side::Client && matches!(input, [1..=u8::MAX, ..]) {
+            self.zeros = 0;
+        }
+
         // These begin a PUBLISH with QoS 0, which needs no bookkeeping.
         if let [0x30 | 0x31, ..] = input {
             let run = self.fast_path(from, version, input, recorder);

@@ -87,6 +87,8 @@ impl PacketRest {
 pub(super) struct LongProperties {
     fate: Fate,
     topic: Box<[u8]>,
+    /// The limit of that topic.
+    limit: u32,
     /// The last topic alias so far.
     alias: Option<u16>,
     /// Bytes of the properties that have not been read; at least 1.
@@ -96,9 +98,10 @@ pub(super) struct LongProperties {
 }
 
 impl LongProperties {
-    pub(super) fn new(publish: &Publish<'_>, fate: Fate) -> Self {
+    pub(super) fn new(publish: &Publish<'_>, limit: u32, fate: Fate) -> Self {
         Self {
             fate,
+            limit,
             topic: publish.topic.into(),
             alias: None,
             left: publish.properties_len,
@@ -138,14 +141,14 @@ impl Peer {
     }
 
     /// Records an alias. Its receiver learns it only from a forwarded PUBLISH.
-    pub(super) fn set_alias(&mut self, alias: NonZeroU16, topic: &[u8], fate: &Fate) {
+    pub(super) fn set_alias(&mut self, alias: NonZeroU16, topic: &[u8], limit: u32, fate: &Fate) {
         let receiver = match fate {
             Fate::Forwarded { .. } => ReceiverAlias::Known,
             Fate::Refused { .. } => ReceiverAlias::Unknown,
         };
         self.aliases
             .get_or_insert_default()
-            .set(alias, topic, receiver);
+            .set(alias, topic, limit, receiver);
     }
 
     /// Reads the next fields of the [`PacketRest`].
@@ -166,10 +169,11 @@ impl Peer {
         };
 
         let read = arrived(next_properties(input, rest.left))?;
+        let reaches_broker = direction == Direction::ToBroker && rest.fate.is_forwarded();
+        let has_second_alias = read.has_second_alias || read.alias.and(rest.alias).is_some();
         let len = match read.len {
-            0 if direction == Direction::ToBroker && rest.fate.is_forwarded() => {
-                return Err(Fault::UnreadableProperty.into());
-            }
+            _ if reaches_broker && has_second_alias => return Err(Fault::SecondAlias.into()),
+            0 if reaches_broker => return Err(Fault::UnreadableProperty.into()),
             // After an unknown property, the next one cannot be found.
             0 => rest.left,
             len => len,
@@ -185,7 +189,7 @@ impl Peer {
             unreachable!("its properties were just read");
         };
         if let Some(alias) = rest.alias.and_then(NonZeroU16::new) {
-            self.set_alias(alias, &rest.topic, &rest.fate);
+            self.set_alias(alias, &rest.topic, rest.limit, &rest.fate);
         }
         self.end_publish(rest.fate, direction, len + rest.payload_len, input, meter)
     }

@@ -12,7 +12,7 @@ use parsers::mqtt::{Publish, QoS, publish_head};
 use policy::{Action, OnOversize, Verdict};
 
 use super::connection::Connection;
-use super::measure::{AliasUse, Measured, PublishHead, counts_topics};
+use super::measure::{AliasUse, Measured, PublishHead, counts_topics, limit_of_alias};
 use super::peer::{Fate, LongProperties, PacketRest};
 use super::refuse::Answer;
 use super::{Halt, LONGEST_PACKET};
@@ -39,7 +39,9 @@ impl Connection {
         // Reading the properties costs time, so a message with an alias takes the long way only if its topic matters.
         let may_have_alias = stream.has_aliases && publish.properties_len > 0;
         let needs_topic = || counts_topics(&self.guard, from) || limits.is_debugged();
-        if may_have_alias && (stream.aliases.is_some() || needs_topic()) {
+        if may_have_alias && (stream.aliases.is_some() || needs_topic())
+            || publish.topic.is_empty() && needs_topic()
+        {
             return self.judge_with_properties(head, recorder);
         }
 
@@ -199,19 +201,20 @@ impl Connection {
         if fate.is_forwarded() {
             self.passes(head);
         }
+        let limit = || limit_of_alias(&self.guard, from, publish.topic);
         let peer = self.sides.of_mut(from);
         peer.begin_publish(&fate);
         if let AliasUse::MaySet = alias {
             // Further calls read the properties, and the last of them ends the PUBLISH.
             let before_properties = fate.of_part(publish.head_len(header) - publish.properties_len);
-            let properties = LongProperties::new(publish, fate);
+            let properties = LongProperties::new(publish, limit(), fate);
             peer.rest = Some(Box::new(PacketRest::Publish(properties)));
             return before_properties;
         }
 
         // The sender will use the alias even if this packet is refused.
         if let AliasUse::Sets(alias) = alias {
-            peer.set_alias(alias, publish.topic, &fate);
+            peer.set_alias(alias, publish.topic, limit(), &fate);
         }
 
         let len = peer.end_publish(
@@ -223,14 +226,14 @@ impl Connection {
         )?;
         match alias {
             AliasUse::NeedsRepair(alias) => Err(self.repair(head, alias, recorder)),
-            AliasUse::None | AliasUse::Sets(_) | AliasUse::MaySet => Ok(len),
+            AliasUse::None | AliasUse::Uses(..) | AliasUse::Sets(_) | AliasUse::MaySet => Ok(len),
         }
     }
 
-    /// Inserts the topic into a PUBLISH whose alias the receiver does not know.
+    /// Inserts the topic into a PUBLISH whose alias the receiver may not know.
     ///
-    /// The PUBLISH that set the alias was refused. So the sender believes that the alias is set, but the receiver has never
-    /// seen its topic.
+    /// Usually, the PUBLISH that set the alias was refused. So the sender believes that the alias is set, but the receiver
+    /// has never seen its topic.
     #[cold]
     fn repair(
         &mut self,

@@ -5,8 +5,8 @@
 
 use parsers::mqtt::{FixedHeader, without_surplus};
 
-use super::Halt;
 use super::connection::Connection;
+use super::{Fault, Halt};
 use crate::contract::{Recorder, Side};
 
 impl Connection {
@@ -36,7 +36,15 @@ impl Connection {
     /// Skips the zeros at the front of `input`, where a packet should begin.
     #[cold]
     pub(super) fn stray_zeros(&mut self, input: &[u8]) -> Result<usize, Halt> {
-        let len = input.iter().take_while(|&&byte| byte == 0).count();
+        let allowed = usize::from(MAX_ZEROS - self.zeros);
+        let len = (input.iter().take(allowed))
+            .take_while(|&&byte| byte == 0)
+            .count();
+        if len == 0 {
+            return Err(Halt::Malformed(Fault::EndlessZeros));
+        }
+
+        self.zeros += len as u16;
         match self.drops_surplus(|| "a zero between two packets".into()) {
             true => Err(Halt::drop(len)),
             false => Ok(len),
@@ -49,3 +57,6 @@ impl Connection {
         is_dropped
     }
 }
+
+/// The most zeros in a row. Mongoose 7.10 writes one, and this also allows for a library that sends its whole buffer.
+pub(super) const MAX_ZEROS: u16 = 1_024;

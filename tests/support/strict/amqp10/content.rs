@@ -54,9 +54,13 @@ impl Content {
         Self { marked, ..self }
     }
 
-    /// The length of its sections before the body.
-    pub fn envelope_len(self) -> usize {
-        self.head().len()
+    /// The length of its sections before the body, with the head of the data section behind them, at this size.
+    pub fn envelope_len(self, size: usize) -> usize {
+        match self.head().len() {
+            0 => 0,
+            len if size - len - 5 <= u8::MAX.into() => len + 5,
+            len => len + 8,
+        }
     }
 
     /// The length of the mark.

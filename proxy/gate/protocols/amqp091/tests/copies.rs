@@ -73,3 +73,21 @@ fn the_longest_headers_that_pass_are_read_however_they_arrive() {
         assert_eq!(gate.refused(), [(900, Action::Reject)]);
     }
 }
+
+#[test]
+fn a_copy_that_cannot_be_read_has_the_smallest_limit() {
+    let key = [b"S".to_vec(), long(b"wide")].concat();
+    let copy = |elements: &[u8]| [b"\x02CCA".to_vec(), long(elements)].concat();
+    // Qpid knows this type of a value, and RabbitMQ does not.
+    let (unknown_field, unknown_element) = (b"\x01kkx".to_vec(), b"kx".to_vec());
+    for (fields, limit) in [
+        ([unknown_field.clone(), copy(&key)].concat(), 100),
+        (copy(&[unknown_element, key.clone()].concat()), 100),
+        ([copy(&key), unknown_field].concat(), 1_000),
+    ] {
+        let properties = [b"\x20\0".to_vec(), long(&fields)].concat();
+        let mut gate = opened(TIGHT);
+        gate.forwards(Client, copied(&properties, limit));
+        gate.drops(Client, copied(&properties, limit + 1));
+    }
+}

@@ -6,6 +6,7 @@ use super::super::incoming::{IncomingTransfer, txn_id};
 use super::super::late::LateTransfer;
 use super::super::pending_close::PendingClose;
 use super::super::refuse::{Cause, OwnFrame};
+use super::super::room::LinkShare;
 use super::super::store::{LinkId, LinkKey, SessionKey};
 use super::super::{Halt, unexpected};
 use super::{Layer, Peer, Shared};
@@ -28,6 +29,21 @@ impl Context<'_> {
     pub(in super::super) fn too_many(&mut self, ceiling: Ceiling) -> Halt {
         self.exceeded = Some(ceiling);
         Halt::Over
+    }
+
+    /// Records that a link has taken further memory.
+    #[cold]
+    pub(in super::super) fn add_to_room(
+        &mut self,
+        heap_len: usize,
+        recorder: &mut Recorder<'_>,
+    ) -> Result<(), Halt> {
+        let share = LinkShare {
+            heap_len,
+            ..LinkShare::default()
+        };
+        let growth = self.shared.room.add_links(share, recorder);
+        growth.map_err(|ceiling| self.too_many(ceiling))
     }
 
     /// A link of this session within the connection.

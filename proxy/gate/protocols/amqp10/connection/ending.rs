@@ -3,12 +3,12 @@
 use parsers::Parsed;
 use parsers::amqp10::{Descriptor, Fault, Malformed, condition, frame_header, performative};
 
-use super::super::Halt;
 use super::super::active_links::ActiveLinks;
 use super::super::link::Link;
 use super::super::refuse::{close, normal_close};
 use super::super::session::Session;
 use super::super::store::LinkId;
+use super::super::{Decision, FollowUp, Halt};
 use super::{Close, Connection, Layer};
 use crate::contract::{Ceiling, ConsumerStatus, Ending, Reason, ShutdownCommand, Side, Step};
 use crate::guard::{Breach, StopScope, size_exceeded};
@@ -81,7 +81,8 @@ impl EndHandler for Connection {
         ConsumerStatus {
             has_open_jobs: any_link(|session, _| session.has_open_jobs()),
             is_worker: self.guard.job_supply.is_withheld() || any_link(Session::has_worker),
-            is_within_message: self.any_active_link(|_, link| link.is_within_message(Side::Client)),
+            is_within_message: self.sides.client.stream.is_watched()
+                || self.any_active_link(|_, link| link.is_within_message(Side::Client)),
             may_get_jobs: self.sides.broker.layer != Layer::Closed
                 && any_link(Session::may_get_jobs),
             may_return_jobs: self.sides.broker.close != Close::Held
@@ -93,7 +94,10 @@ impl EndHandler for Connection {
     }
 
     fn client_left(&mut self) -> bool {
-        if self.ending.is_none() && !self.is_opened(Side::Broker) {
+        // Nothing can follow a frame that was forwarded in part.
+        if self.ending.is_none() && !self.is_opened(Side::Broker)
+            || self.sides.client.stream.is_watched()
+        {
             return false;
         }
         self.client_has_left = true;
@@ -187,6 +191,24 @@ impl Connection {
         self.ending = Some(ending);
     }
 
+    /// Ends the connection within a frame of the client, so that the broker never gets the rest of that frame.
+    pub(super) fn close_within_frame(&mut self, close: &[u8]) {
+        let decision = self.sides.client.stream.decision.as_mut();
+        let decision = decision.expect("the frame has a decision");
+        let second_half = match &decision.then {
+            Some(FollowUp::SecondHalf(_, second)) => second.forward,
+            _ => 0,
+        };
+        **decision = Decision {
+            drop: decision.forward + second_half,
+            ..Decision::default()
+        };
+
+        self.sides.broker.close = Close::Impossible;
+        self.sides.broker.stream.to_send.clear();
+        self.end(Ending::by(Side::Client, Reason::Oversize), close);
+    }
+
     /// Sends a waiting close if there is nothing left to wait for.
     pub(super) fn close_if_settled(&mut self) {
         if let Some(close) = &self.shared.pending_close
@@ -211,7 +233,8 @@ impl Connection {
     pub(super) fn awaits_close(&self) -> bool {
         let broker = &self.sides.broker;
         let is_readable = self.ending != Some(Ending::by(Side::Broker, Reason::Malformed));
-        broker.is_closed() && is_readable && matches!(broker.layer, Layer::Open | Layer::Opened)
+        let has_close = matches!(broker.close, Close::Held | Close::Sent);
+        has_close && is_readable && matches!(broker.layer, Layer::Open | Layer::Opened)
     }
 
     /// The next step while the connection ends: everything is dropped until the broker has answered the

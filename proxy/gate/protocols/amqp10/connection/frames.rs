@@ -274,7 +274,7 @@ impl Connection {
         }
     }
 
-    /// Checks that a client's sender cannot get the limit of one target, while the broker finds another with a lower limit.
+    /// Checks that a client's sender cannot get the limit or the exemption of one target, while the broker finds another.
     fn check_target(&self, body: &Performative<'_>) -> Result<(), Halt> {
         let Some(limits) = self
             .guard
@@ -289,7 +289,9 @@ impl Connection {
 
         let attach = body.attach()?;
         let lowest = limits.floor(Side::Client.direction());
-        if attach.role != Role::Sender || Node::of(&attach.target).highest(limits) <= lowest {
+        if attach.role != Role::Sender
+            || !Node::of(&attach.target).may_allow_more(lowest, &self.guard)
+        {
             return Ok(());
         }
         // The broker's open may show that it reads such values as sizegate does.

@@ -29,8 +29,8 @@ use super::pending_close::PendingClose;
 use super::presettled::PresettledState;
 use super::reports::Reports;
 use super::room::LinkRoom;
-use super::session::Session;
-use super::store::{MAX_SESSIONS, SessionKey, Store};
+use super::session::{Session, Watched};
+use super::store::{LinkId, MAX_SESSIONS, SessionKey, Store};
 use super::transactions::FailedTransactions;
 use super::{FollowUp, Halt};
 use crate::contract::{Ending, Meter, PerSide, Reason, Recorder, SIDES, Side, SocketFacts, Step};
@@ -79,6 +79,8 @@ pub(super) struct Shared {
     pub(super) room: LinkRoom,
     pub(super) dynamic_nodes: DynamicNodes,
     pub(super) active_links: ActiveLinks,
+    /// The link of the client's latest frame that had watched bytes.
+    pub(super) watched_link: Option<LinkId>,
 }
 
 /// One side of the connection.
@@ -113,6 +115,8 @@ enum Awaited {
 /// Unsent --- a worker is drained ---> Held
 ///    |                                 | jobs return
 ///    +--- any other close ---> Sent <--+
+///
+/// any state --- a frame to this side is given up ---> Impossible
 /// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Close {
@@ -121,6 +125,8 @@ enum Close {
     /// The broker's close waits for the other workers.
     Held,
     Sent,
+    /// The side has got a part of a frame, and would take a close for its rest.
+    Impossible,
 }
 
 /// The layer that the stream of a side has reached (AMQP 1.0 §2.2, §5.3).
@@ -156,6 +162,7 @@ impl Shared {
             room: LinkRoom::new(most_links),
             dynamic_nodes: DynamicNodes::new(most_links),
             active_links: ActiveLinks::default(),
+            watched_link: None,
         }
     }
 }
@@ -366,6 +373,33 @@ impl FrameHandler for Connection {
                 if self.sessions.find(key).is_some() {
                     self.with_session(key, Session::send_new_credit);
                 }
+            }
+        }
+    }
+
+    fn watch(&mut self, bytes: &[u8], left: u64, recorder: &mut Recorder<'_>) -> Option<u64> {
+        let at = self
+            .shared
+            .watched_link
+            .expect("a watched frame has a link");
+        let watched =
+            self.with_session(at.session, |it, cx| it.watch(at.link, bytes, cx, recorder));
+        match watched {
+            Watched::Passes { unread } => {
+                let stream = &mut self.sides.client.stream;
+                let then = stream.decision.as_mut().and_then(|it| it.then.as_mut());
+                let in_second_half = match then {
+                    Some(FollowUp::SecondHalf(_, second)) => {
+                        second.watched = second.watched.min(unread);
+                        second.watched
+                    }
+                    _ => 0,
+                };
+                Some(left - (unread - in_second_half))
+            }
+            Watched::Closes(close) => {
+                self.close_within_frame(&close);
+                None
             }
         }
     }

@@ -1,11 +1,9 @@
-//! Finds the limit of a link, and of each of its messages.
+//! Finds the limit of a link, and that of the first address of each message. `addresses` looks for further ones.
 
 use std::sync::Arc;
 
 use parsers::Parsed;
-use parsers::amqp10::{
-    AddressCheck, Fault, Malformed, Terminus, check_address, message_to, routing_key,
-};
+use parsers::amqp10::{AddressField, Destination, Terminus, first_destination};
 use policy::{ByteSize, Limit};
 
 use super::super::Halt;
@@ -28,6 +26,29 @@ pub(super) enum LinkLimit {
     BySubject(Box<str>),
 }
 
+/// What the head of a message shows about its limit.
+#[derive(Debug, Default)]
+pub(super) struct MessageLimit {
+    /// None on a link without limits.
+    pub(super) limit: Option<Limit>,
+    pub(super) announced: Announced,
+    pub(super) first_address: FirstAddress,
+    /// Whether the limit is the smallest one only because the address cannot be read.
+    pub(super) is_assumed: bool,
+}
+
+/// Where a message names its first address.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum FirstAddress {
+    /// The link has the address, or the message has the smallest limit anyway.
+    #[default]
+    None,
+    /// In front of this offset of the payload.
+    EndsAt(usize),
+    /// In a frame that cannot be awaited, because the sender's window is used up. Until then, the largest limit applies.
+    InLaterFrame,
+}
+
 impl LinkLimit {
     /// The limit of a message and the size that it announces, from at most `ceiling` bytes in `frames`
     /// frames. If the message has its own address, that replaces `address`.
@@ -38,7 +59,7 @@ impl LinkLimit {
         address: &mut Option<Arc<str>>,
         ceiling: usize,
         frames: i64,
-    ) -> Result<(Option<Limit>, Announced), Halt> {
+    ) -> Result<MessageLimit, Halt> {
         let is_unlimited = match self {
             Self::Control => true,
             // A rate needs the announced size too.
@@ -46,73 +67,79 @@ impl LinkLimit {
             Self::ByMessage | Self::BySubject(_) => false,
         };
         let Some(limits) = guard.limits().filter(|_| !is_unlimited) else {
-            return Ok((None, Announced::default()));
+            return Ok(MessageLimit::default());
         };
 
-        let mut head = head(incoming, ceiling, frames)?;
-        let direction = incoming.from.direction();
-        let arrived = |field| match field {
-            Parsed::Value(text) => Ok(text),
-            Parsed::NeedMore(bytes) => Err(Halt::NeedMore(incoming.transfer.payload_at + bytes)),
+        let head = head(incoming, ceiling, frames)?;
+        let (destination, first_address) = match self.address_field(guard) {
+            Some(field) => destination(incoming, &head, field, ceiling)?,
+            None => (Destination::Named(""), FirstAddress::None),
         };
-        let to =
-            || arrived(message_to(&head.payload, head.len, ceiling)).map(Option::unwrap_or_default);
+        let limit = match first_address {
+            FirstAddress::InLaterFrame => {
+                *address = None;
+                limits.largest(Direction::ToBroker)
+            }
+            _ => self.of_destination(destination, guard, address),
+        };
+        Ok(MessageLimit {
+            limit: Some(limit.clone()),
+            announced: head.size,
+            first_address,
+            is_assumed: destination == Destination::Unread
+                && limits.heeds_addresses(Direction::ToBroker),
+        })
+    }
 
-        let limit = match self {
-            Self::One(limit) => limit,
+    /// The field in which its messages name their destination; none if the link has the address.
+    pub(super) fn address_field(&self, guard: &Guard) -> Option<AddressField> {
+        match self {
+            Self::Control | Self::One(_) => None,
             Self::BySubject(link)
                 if link.starts_with(EXCHANGE) || guard.broker.may_be_rabbitmq() =>
             {
-                let key = arrived(routing_key(&head.payload, head.len, ceiling))?;
-                let start = Some(link.trim_end_matches('/')).filter(|it| !it.is_empty());
-                let parts = [start.unwrap_or(QUEUE), "/", key.unwrap_or_default()];
-                let limit = limits.apply(direction, replace(address, &parts));
-                let without_address = limits.limit(direction, b"");
-                // A rule for the link itself still lowers the limit of subjects that have no rule.
-                let may_lower =
-                    limit == without_address && (**link == *QUEUE || link.ends_with('/'));
-                let limit = match may_lower {
-                    true => lower(limit, limits.limit(direction, link.as_bytes())),
-                    false => limit,
-                };
-                // Before its open, the broker may prove to be one that ignores the subject. In an address, `%2F`
-                // stands for a slash, but not in a subject.
-                if guard.phase() == Phase::Accepted && key.is_some_and(|it| !it.contains("%2F")) {
-                    limit
-                } else {
-                    lower(limit, without_address)
-                }
+                Some(AddressField::Subject)
             }
-            Self::BySubject(link) if !link.is_empty() => {
-                limits.apply(direction, replace(address, &[link]))
-            }
-            Self::BySubject(_) | Self::ByMessage | Self::Control => {
-                let limit = limits.apply(direction, replace(address, &[to()?]));
-                match check_raised_limit(incoming, &head, guard, limit, ceiling)? {
-                    AddressCheck::Certain => limit,
-                    AddressCheck::CertainSoFar
-                        if incoming.is_last() || matches!(head.size, Announced::Whole(_)) =>
-                    {
-                        limit
-                    }
-                    AddressCheck::CertainSoFar if head.len == incoming.payload_len() => {
-                        head.size = Announced::Open(head.size.size());
-                        limit
-                    }
-                    AddressCheck::CertainSoFar | AddressCheck::Unread => {
-                        lower(limit, limits.limit(direction, b""))
-                    }
-                    AddressCheck::Ambiguous => {
-                        return Err(Halt::Malformed(Malformed {
-                            at: incoming.transfer.payload_at,
-                            what: Fault::AmbiguousEnd,
-                        }));
-                    }
-                }
-            }
-        };
+            Self::BySubject(link) if !link.is_empty() => None,
+            Self::BySubject(_) | Self::ByMessage => Some(AddressField::To),
+        }
+    }
 
-        Ok((Some(limit.clone()), head.size))
+    /// The limit of a message that names this destination. If the message has its own address, that replaces `address`.
+    pub(super) fn of_destination<'a>(
+        &'a self,
+        destination: Destination<'_>,
+        guard: &'a Guard,
+        address: &mut Option<Arc<str>>,
+    ) -> &'a Limit {
+        let limits = guard.limits().expect("a message is judged by its limits");
+        let (link, named) = match (self, destination) {
+            (Self::One(limit), _) => return limit,
+            (_, Destination::Unread) => {
+                *address = None;
+                return limits.smallest(Direction::ToBroker);
+            }
+            (Self::BySubject(link), Destination::Named(named)) => (&**link, named),
+            (Self::ByMessage | Self::Control, Destination::Named(named)) => ("", named),
+        };
+        match self.address_field(guard) {
+            Some(AddressField::To) => limits.apply(Direction::ToBroker, replace(address, &[named])),
+            None => limits.apply(Direction::ToBroker, replace(address, &[link])),
+            Some(AddressField::Subject) => {
+                let limit = of_subject(link, named, limits, address);
+                // Before its open, the broker may prove to be one that ignores the subject.
+                match guard.phase() {
+                    Phase::Accepted => limit,
+                    _ => lower(limit, limits.smallest(Direction::ToBroker)),
+                }
+            }
+        }
+    }
+
+    /// Whether a message to this address is a request to the broker itself.
+    pub(super) fn is_management(address: Option<&str>, guard: &Guard) -> bool {
+        (address.zip(guard.limits()))
+            .is_some_and(|(address, limits)| limits.is_management(address.as_bytes()))
     }
 
     /// Whether each message may have another address.
@@ -131,23 +158,58 @@ impl LinkLimit {
     }
 }
 
-/// Whether the broker finds the same `to` as sizegate, as far as another one could have a lower limit for this message.
-fn check_raised_limit(
+/// The first destination that a message names in the first `ceiling` bytes of its payload.
+fn destination<'a>(
     incoming: &IncomingTransfer<'_>,
-    head: &MessageHead<'_>,
-    guard: &Guard,
-    limit: &Limit,
+    head: &'a MessageHead<'_>,
+    field: AddressField,
     ceiling: usize,
-) -> Result<AddressCheck, Halt> {
-    let lowest = (guard.limits()).map_or(u64::MAX, |it| it.floor(incoming.from.direction()));
-    let fits_anywhere = incoming.is_last() && incoming.counted_len() as u64 <= lowest;
-    if fits_anywhere || limit.ceiling() <= lowest || !guard.broker.may_be_proton_j() {
-        return Ok(AddressCheck::Certain);
-    }
+) -> Result<(Destination<'a>, FirstAddress), Halt> {
+    const UNREAD: (Destination<'_>, FirstAddress) = (Destination::Unread, FirstAddress::None);
 
-    match check_address(&head.payload, head.len, ceiling) {
-        Parsed::NeedMore(bytes) => Err(Halt::NeedMore(incoming.transfer.payload_at + bytes)),
-        Parsed::Value(check) => Ok(check),
+    // Artemis has formats that carry the address inside a data section.
+    if !matches!(
+        incoming.transfer.message_format,
+        None | Some(0 | AZURE_BATCH)
+    ) {
+        return Ok(UNREAD);
+    }
+    Ok(match first_destination(&head.payload, field) {
+        Parsed::Value((Destination::Unread, _)) => UNREAD,
+        Parsed::Value((named, end)) => (named, FirstAddress::EndsAt(end)),
+        Parsed::NeedMore(bytes) if bytes <= head.len.min(ceiling) => {
+            return Err(Halt::NeedMore(incoming.transfer.payload_at + bytes));
+        }
+        // The message ends in front of its address.
+        Parsed::NeedMore(_) if incoming.is_last() && head.len <= ceiling => {
+            (Destination::Named(""), FirstAddress::EndsAt(head.len))
+        }
+        Parsed::NeedMore(bytes) if bytes > ceiling => UNREAD,
+        Parsed::NeedMore(_) => (Destination::Named(""), FirstAddress::InLaterFrame),
+    })
+}
+
+/// The limit of a message with this subject, on a link where RabbitMQ takes that for the routing key.
+fn of_subject<'a>(
+    link: &str,
+    subject: &str,
+    limits: &'a Limits,
+    address: &mut Option<Arc<str>>,
+) -> &'a Limit {
+    let start = Some(link.trim_end_matches('/')).filter(|it| !it.is_empty());
+    let parts = [start.unwrap_or(QUEUE), "/", subject];
+    let limit = limits.apply(Direction::ToBroker, replace(address, &parts));
+    let without_address = limits.limit(Direction::ToBroker, b"");
+
+    // A rule for the link itself still lowers the limit of subjects that have no rule.
+    let limit = match limit == without_address && (link == QUEUE || link.ends_with('/')) {
+        true => lower(limit, limits.limit(Direction::ToBroker, link.as_bytes())),
+        false => limit,
+    };
+    // In an address, `%2F` stands for a slash, but not in a subject.
+    match subject.contains("%2F") {
+        true => lower(limit, without_address),
+        false => limit,
     }
 }
 
@@ -212,3 +274,5 @@ fn replace<'a>(address: &'a mut Option<Arc<str>>, parts: &[&str]) -> &'a [u8] {
 const EXCHANGE: &str = "/exchange/";
 /// RabbitMQ's address for the queue that the subject of each message names.
 const QUEUE: &str = "/queue";
+/// The message-format of Azure's batches. Their sections are those of a message, with a data section for each element.
+const AZURE_BATCH: u32 = 0x8001_3700;

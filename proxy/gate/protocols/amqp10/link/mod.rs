@@ -1,5 +1,6 @@
 //! One link: its sender, its limit, and its credit.
 
+mod addresses;
 mod limit;
 mod node;
 mod traffic;
@@ -10,6 +11,7 @@ use parsers::amqp10::{
     Attach, Detach, Flow, Handle, ReceiverSettleMode, Role, SenderSettleMode, Terminus,
 };
 
+use self::addresses::AddressSearch;
 use self::limit::{LinkLimit, link_limit, named_address, named_limit};
 pub(super) use self::node::Node;
 use super::credit::LinkCredit;
@@ -61,6 +63,8 @@ pub(super) struct Link {
     credit: LinkCredit,
     /// The delivery whose last frame has not arrived.
     current: Option<Delivery>,
+    /// None until one of its messages could have had a further address with a lower limit.
+    search: Option<Box<AddressSearch>>,
     /// Whether its frames are forwarded.
     state: LinkState,
 }
@@ -111,6 +115,7 @@ impl Link {
             snd_settle_mode: PerSide::default(),
             credit: LinkCredit::default(),
             current: None,
+            search: None,
             state: LinkState::Attached,
         }
     }
@@ -218,8 +223,9 @@ impl Link {
         self.number = number;
     }
 
-    pub(super) fn text_len(&self) -> usize {
-        self.text_len as usize
+    /// See [`LinkShare::heap_len`].
+    pub(super) fn heap_len(&self) -> usize {
+        self.text_len as usize + usize::from(self.search.is_some()) * AddressSearch::MAX_BYTES
     }
 
     /// What it takes from the connection's room.
@@ -228,7 +234,7 @@ impl Link {
             has_tables: false,
             capacity: 0,
             links: 1,
-            text_len: self.text_len(),
+            heap_len: self.heap_len(),
         }
     }
 

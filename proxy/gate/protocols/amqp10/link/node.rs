@@ -6,6 +6,7 @@ use parsers::amqp10::Terminus;
 
 use super::limit::{LinkLimit, named_address};
 use crate::contract::{Direction, Limits, Side};
+use crate::guard::Guard;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in super::super) enum Node {
@@ -36,14 +37,15 @@ impl Node {
         }
     }
 
-    /// The limit of its messages; none for requests to the coordinator.
+    /// The limit that it sets for another link of the same name; none for the coordinator. The messages of that link are not
+    /// searched for an address.
     pub(super) fn limit(&self, sender: Side, limits: &Limits) -> Option<LinkLimit> {
         match self {
             Self::Named(address) => {
                 let limit = limits.limit(sender.direction(), address.as_bytes());
                 Some(LinkLimit::One(limit.clone()))
             }
-            Self::ByMessage => Some(LinkLimit::ByMessage),
+            Self::ByMessage => Some(LinkLimit::One(limits.smallest(sender.direction()).clone())),
             Self::Coordinator => None,
         }
     }
@@ -57,6 +59,17 @@ impl Node {
             Self::ByMessage => limits.floor(sender.direction()),
             Self::Coordinator => u64::MAX,
         }
+    }
+
+    /// Whether it may allow the client more than a node does whose limit is `lowest`: larger messages, or messages that no
+    /// rate refuses.
+    pub(in super::super) fn may_allow_more(&self, lowest: u64, guard: &Guard) -> bool {
+        let may_be_exempt = match self {
+            Self::Named(address) => LinkLimit::is_management(Some(address), guard),
+            Self::ByMessage | Self::Coordinator => true,
+        };
+        may_be_exempt && guard.has_refusing_rate(Side::Client)
+            || (guard.limits()).is_some_and(|limits| self.highest(limits) > lowest)
     }
 
     /// A size that no allowed message of the client exceeds.

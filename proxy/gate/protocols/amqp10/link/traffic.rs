@@ -6,13 +6,15 @@ use policy::Limit;
 use super::super::Halt;
 use super::super::connection::Context;
 use super::super::delivery::Delivery;
-use super::super::head::{self, Announced};
+use super::super::head::{self, Announced, head_ceiling};
 use super::super::incoming::IncomingTransfer;
 use super::super::refuse::Cause;
 use super::super::session::Rivals;
+use super::limit::{FirstAddress, MessageLimit};
 use super::{Link, LinkLimit, LinkState};
 use crate::contract::{Meter, Recorder, RefusedIds, Side, VerdictKind};
 use crate::guard::Guard;
+use crate::walk::LastFrame;
 
 impl Link {
     /// The fast path: counts the messages at the front of `input` that are on this link, in one complete frame
@@ -77,46 +79,40 @@ impl Link {
         rivals: Option<&Rivals>,
         recorder: &Recorder<'_>,
     ) -> Result<(Delivery, Option<RefusedIds>), Halt> {
-        let ceiling = guard
-            .max_control_size()
-            .saturating_sub(incoming.transfer.payload_at);
+        let ceiling = head_ceiling(incoming, guard);
         let mode = incoming.transfer.rcv_settle_mode;
         let second = mode.map_or(self.second, |mode| mode == ReceiverSettleMode::Second);
-        let (mut limit, mut announced) =
-            self.limit
-                .of_message(incoming, guard, &mut self.address, ceiling, frames)?;
-
-        if let (Some(rivals), Some(limits)) = (rivals, guard.limits()) {
-            let ceiling_of =
-                |limit: &Option<Limit>| limit.as_ref().map_or(u64::MAX, Limit::ceiling);
-            for rival in rivals
-                .nodes()
-                .filter_map(|it| it.limit(self.sender, limits))
-            {
-                let theirs = rival.of_message(incoming, guard, &mut None, ceiling, frames)?;
-                let is_open = [announced, theirs.1].map(|it| matches!(it, Announced::Open(_)));
-                if ceiling_of(&theirs.0) < ceiling_of(&limit) {
-                    (limit, announced) = theirs;
-                }
-                if is_open.contains(&true) {
-                    announced = Announced::Open(announced.size());
-                }
-            }
+        let mut own =
+            (self.limit).of_message(incoming, guard, &mut self.address, ceiling, frames)?;
+        if let Some(rivals) = rivals {
+            self.lower_for_rivals(&mut own, rivals, incoming, guard, frames)?;
         }
 
-        let size = announced.size().max(incoming.counted_len() as u64);
-        let mut delivery = Delivery::new(id, incoming.transfer, second, limit, announced);
+        let size = own.announced.size().max(incoming.counted_len() as u64);
+        let mut delivery = Delivery::new(id, incoming.transfer, second, own.limit, own.announced);
+        if own.is_assumed {
+            delivery.assume_address();
+        }
         if self.sender == Side::Broker && delivery.may_exceed(incoming) {
-            let envelope = incoming.envelope_len(ceiling)?;
+            let envelope = head::envelope(incoming, ceiling, frames)?;
             // Sections that are longer than their message are none.
-            if u64::from(envelope) <= size {
+            let may_grow = !incoming.is_last() && matches!(own.announced, Announced::AtLeast(_));
+            if u64::from(envelope) <= size || may_grow {
                 delivery.set_envelope(envelope);
             }
         }
 
-        if guard.has_refusing_rate(self.sender) && !self.is_request_to_broker(guard) {
-            delivery.judge_by_rate(size, guard, recorder);
+        if guard.has_refusing_rate(self.sender) {
+            // The broker may take the message of a link for that of its namesake.
+            match rivals.is_none() && self.is_request_to_broker(guard) {
+                true => delivery.exempt_from_rates(),
+                false => delivery.subject_to_rates(),
+            }
         }
+        if own.first_address != FirstAddress::None {
+            self.begin_search(&mut delivery, own.first_address, incoming, guard)?;
+        }
+        delivery.judge_by_rate(size, guard, recorder);
 
         // A message that exceeds its limit only in a later frame has no ids, because each compliant one would have to keep its own.
         let ids = (delivery.exceeds_with(size) || delivery.is_over_rate())
@@ -125,11 +121,40 @@ impl Link {
         Ok((delivery, ids))
     }
 
+    /// Lowers the limit of a message to those of the links that have this link's name.
+    #[cold]
+    fn lower_for_rivals(
+        &self,
+        own: &mut MessageLimit,
+        rivals: &Rivals,
+        incoming: &IncomingTransfer<'_>,
+        guard: &Guard,
+        frames: i64,
+    ) -> Result<(), Halt> {
+        let Some(limits) = guard.limits() else {
+            return Ok(());
+        };
+        let ceiling = head_ceiling(incoming, guard);
+        let ceiling_of = |it: &MessageLimit| it.limit.as_ref().map_or(u64::MAX, Limit::ceiling);
+        let node = self.node();
+        let others = rivals.nodes().filter(|&rival| *rival != node);
+        for rival in others.filter_map(|rival| rival.limit(self.sender, limits)) {
+            let theirs = rival.of_message(incoming, guard, &mut None, ceiling, frames)?;
+            if ceiling_of(&theirs) < ceiling_of(own) {
+                (own.limit, own.announced) = (theirs.limit, theirs.announced);
+            }
+        }
+        // A later address must not replace the limit of a rival.
+        if own.first_address == FirstAddress::InLaterFrame {
+            own.first_address = FirstAddress::EndsAt(incoming.payload_len());
+        }
+        Ok(())
+    }
+
     /// Whether the current message controls a transaction, declares a queue, renews a token or the like. No rate refuses
     /// that, because a flood must not cost its sender the connection.
     fn is_request_to_broker(&self, guard: &Guard) -> bool {
-        let address = self.address().unwrap_or_default().as_bytes();
-        self.is_control() || guard.limits().is_some_and(|it| it.is_management(address))
+        self.is_control() || LinkLimit::is_management(self.address(), guard)
     }
 
     /// Makes a delivery the current one.
@@ -185,7 +210,12 @@ impl Link {
         if let Some(delivery) = &self.current
             && !self.is_control()
         {
-            delivery.record(last, cx.unfinished(last.from), recorder);
+            let frame = match self.unread_len() {
+                0 => LastFrame::of(last.len(), last.input),
+                // Its unread bytes may still refuse the message.
+                _ => LastFrame::Partial,
+            };
+            delivery.record(last.from, frame, cx.unfinished(last.from), recorder);
             if let Some(limits) = cx.guard.limits().filter(|_| delivery.is_allowed()) {
                 let direction = self.sender.direction();
                 recorder.allowed(limits, direction, delivery.size_so_far(), || {
@@ -197,7 +227,7 @@ impl Link {
                 });
             }
         }
-        self.current = None;
+        self.end_delivery();
     }
 
     /// Ends the current delivery. Returns it with the reason if it was refused.

@@ -112,10 +112,9 @@ impl Session {
 
     /// See [`Namesakes::would_capture`](super::namesakes::Namesakes::would_capture).
     fn would_capture(&self, attach: &Attach<'_>, cx: &Context<'_>) -> bool {
-        let (Some(namesakes), Some(limits)) = (&self.namesakes, cx.guard.limits()) else {
-            return false;
-        };
-        cx.guard.broker.may_be_proton_j() && namesakes.would_capture(attach, &self.links, limits)
+        cx.guard.broker.may_be_proton_j()
+            && (self.namesakes.as_ref())
+                .is_some_and(|it| it.would_capture(attach, &self.links, cx.guard))
     }
 
     /// Records the name of a link after its first attach, or after the answer to that.
@@ -217,8 +216,8 @@ impl Session {
                 Some(translator) => translator.suspend_link(key),
                 None => {}
             }
-            if let (Some(namesakes), Some(limits)) = (&mut self.namesakes, cx.guard.limits()) {
-                let removed = namesakes.remove(key, &link, limits);
+            if let Some(namesakes) = &mut self.namesakes {
+                let removed = namesakes.remove(key, &link, cx.guard);
                 removed.map_err(|ceiling| cx.too_many(ceiling))?;
             }
         }

@@ -9,6 +9,7 @@ mod stray;
 mod transfer;
 mod unanswered;
 mod unfinished;
+mod watched;
 
 use std::collections::BTreeMap;
 
@@ -21,6 +22,7 @@ pub(super) use self::unanswered::MAX_GIVEN_UP;
 pub(super) use self::unanswered::Request;
 use self::unanswered::UnansweredLinks;
 use self::unfinished::UnfinishedDeliveries;
+pub(super) use self::watched::Watched;
 use super::connection::Context;
 use super::link::Link;
 use super::presettled::{Unsettled, note};
@@ -157,7 +159,7 @@ impl Session {
             has_tables: self.links.capacity() > 0,
             capacity: self.links.capacity(),
             links: self.links.values().count(),
-            text_len: self.links.values().map(Link::text_len).sum(),
+            heap_len: self.links.values().map(Link::heap_len).sum(),
         }
     }
 

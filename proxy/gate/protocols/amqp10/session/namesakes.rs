@@ -2,7 +2,7 @@
 //!
 //! proton-j, and so Artemis and ActiveMQ Classic, finds a link by its name. A further attach gives that link another
 //! handle, and the address of either attach may win. So the messages of all these *namesakes* get the lowest of their
-//! limits:
+//! limits, and no exemption from a rate:
 //!
 //! ```text
 //! attach "x", handle 0, to a queue with a limit of 10,000
@@ -19,6 +19,7 @@ use parsers::amqp10::{Attach, Role};
 use super::super::link::{Link, Node, name_hash};
 use super::super::store::{Key, LinkKey, MAX_LINKS, Store};
 use crate::contract::{Ceiling, Direction, Limits, Side};
+use crate::guard::Guard;
 
 #[derive(Debug, Default)]
 pub(super) struct Namesakes {
@@ -41,21 +42,21 @@ pub(in super::super) struct Rivals {
 }
 
 impl Namesakes {
-    /// Whether a client's attach has a lower limit than bytes that a namesake has carried, and that the broker may
+    /// Whether a client's attach has a stricter limit or rate than bytes that a namesake has carried, and that the broker may
     /// still give to the node of this attach.
     pub(super) fn would_capture(
         &self,
         attach: &Attach<'_>,
         links: &Store<Link, MAX_LINKS>,
-        limits: &Limits,
+        guard: &Guard,
     ) -> bool {
-        if attach.role != Role::Sender {
+        let (Role::Sender, Some(limits)) = (attach.role, guard.limits()) else {
             return false;
-        }
+        };
         let name = name_hash(Side::Client, attach.name);
         let node = Node::of(&attach.target);
         let is_higher = |other: &Node| {
-            *other != node && other.highest(limits) > node.lowest(Side::Client, limits)
+            *other != node && other.may_allow_more(node.lowest(Side::Client, limits), guard)
         };
         if self.unanswered.get(&name).is_some_and(is_higher) {
             return true;
@@ -98,7 +99,7 @@ impl Namesakes {
         &mut self,
         key: LinkKey,
         link: &Link,
-        limits: &Limits,
+        guard: &Guard,
     ) -> Result<(), Ceiling> {
         let name = link.name_hash();
         if !self.links.remove(&(name, key)) {
@@ -112,13 +113,13 @@ impl Namesakes {
             self.links = BTreeSet::new();
         }
 
-        if link.has_sent_unanswered() {
+        if let Some(limits) = guard.limits().filter(|_| link.has_sent_unanswered()) {
             let known = self
                 .unanswered
                 .get(&name)
                 .map(|known| known.highest(limits));
             let node = link.node();
-            if node.highest(limits) > known.unwrap_or(limits.floor(Direction::ToBroker)) {
+            if node.may_allow_more(known.unwrap_or(limits.floor(Direction::ToBroker)), guard) {
                 self.unanswered.insert(name, node);
             }
         }

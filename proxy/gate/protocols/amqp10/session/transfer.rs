@@ -79,7 +79,7 @@ impl Session {
         self.namesakes.as_ref().is_some_and(|it| it.has_rivals())
     }
 
-    /// Whether the broker may take a request to the coordinator on this link for a message that has a limit.
+    /// Whether the broker may take a request to the coordinator on this link for a message that has a limit or a rate.
     #[cold]
     fn may_be_message(&self, key: LinkKey, cx: &Context<'_>) -> bool {
         let link = &self.links[key];
@@ -88,7 +88,8 @@ impl Session {
         }
         let rivals = self.namesakes.as_ref().and_then(|it| it.rivals_of(link));
         (rivals.zip(cx.guard.limits())).is_some_and(|(rivals, limits)| {
-            (rivals.nodes()).any(|node| node.lowest(link.sender(), limits) < u64::MAX)
+            cx.guard.has_refusing_rate(link.sender())
+                || (rivals.nodes()).any(|node| node.lowest(link.sender(), limits) < u64::MAX)
         })
     }
 
@@ -132,7 +133,10 @@ impl Session {
         };
         let next = match refusal {
             Some(halt) => Err(halt),
-            None => self.forward(key, incoming, cx, recorder),
+            None => match self.links[key].unread_len() {
+                0 => self.forward(key, incoming, cx, recorder),
+                unread => self.forward_watched(key, unread, incoming, cx, recorder),
+            },
         };
 
         // A flow states the counts, so it is written only after they include this frame.
@@ -168,6 +172,7 @@ impl Session {
                 // In another mode, the operator has chosen the measure.
                 escalation: escalation.filter(|_| cx.guard.on_oversize() == OnOversize::Reject),
                 is_part_of_work: is_part_of_work && excess.is_by_rate(),
+                remedy: delivery.remedy(),
                 ..Hints::default()
             };
             let address = self.links[key].address().map(str::as_bytes);
@@ -237,8 +242,8 @@ impl Session {
         &mut self,
         key: LinkKey,
         incoming: &IncomingTransfer<'_>,
-        cx: &Context<'_>,
-        recorder: &Recorder<'_>,
+        cx: &mut Context<'_>,
+        recorder: &mut Recorder<'_>,
     ) -> Result<(&mut Delivery, Option<RefusedIds>), Halt> {
         let mut ids = None;
         let link = &mut self.links[key];
@@ -268,8 +273,13 @@ impl Session {
             let frames = if refuses { deliveries.window.left() } else { 0 };
             let namesakes = self.namesakes.as_ref().filter(|it| it.has_rivals());
             let rivals = namesakes.and_then(|it| it.rivals_of(link));
+            let heap_len = link.heap_len();
+            let read = link.read_delivery(id, incoming, guard, frames, rivals, recorder);
+            if link.heap_len() > heap_len {
+                cx.add_to_room(link.heap_len() - heap_len, recorder)?;
+            }
             let mut delivery;
-            (delivery, ids) = link.read_delivery(id, incoming, guard, frames, rivals, recorder)?;
+            (delivery, ids) = read?;
             if refuses && delivery.may_exceed(incoming) {
                 let address = link.address().unwrap_or_default();
                 delivery.set_answer(RefusalOutcome::of(incoming, address, guard)?);
@@ -288,7 +298,7 @@ impl Session {
             }
             link.begin(delivery);
         } else {
-            link.delivery().read_on(incoming, cx.guard)?;
+            link.continue_search(incoming, cx.guard, recorder)?;
         }
 
         deliveries.window.receive();
@@ -298,7 +308,7 @@ impl Session {
     }
 
     /// Forwards a frame with the receiver's delivery-id.
-    fn forward(
+    pub(super) fn forward(
         &mut self,
         key: LinkKey,
         incoming: &IncomingTransfer<'_>,

@@ -265,3 +265,68 @@ fn a_packet_without_room_for_its_topic_closes_the_connection() {
     let exceeded = gate.gate.info().exceeded;
     assert_eq!(exceeded.map(|it| it.name), Some("bytes of an MQTT packet"));
 }
+
+/// Most topics have a limit of 100 bytes, `roomy` of 1,000, and `small` of 50.
+const BY_TOPIC: Terms = Terms::DEFAULT.rules(&["address:roomy=1000", "address:small=50"]);
+
+#[test]
+fn a_message_without_a_known_topic_has_the_smallest_limit() {
+    for level in LEVELS {
+        let head: &[u8] = if level == V5 { &[0, 0, 0] } else { &[0, 0] };
+        let without_topic =
+            |len: usize| packet(0x30, &[head, &LARGE[..len - 2 - head.len()]].concat());
+        let mut gate = connected(BY_TOPIC, level);
+        gate.forwards(Client, without_topic(50));
+        gate.drops(Client, without_topic(51));
+    }
+    for alias in [0, 1] {
+        let mut gate = connected(BY_TOPIC, V5);
+        gate.forwards(Client, aliased("", alias, &LARGE[..42]));
+        gate.drops(Client, aliased("", alias, &LARGE[..43]));
+    }
+}
+
+#[test]
+fn a_message_with_two_aliases_is_malformed() {
+    let (first, second) = ([0x23, 0, 1], [0x23, 0, 2]);
+    for (topic, between) in [("", 0), ("small", 0), ("small", 2_000)] {
+        let properties = [&first[..], &user_property(between.max(10)), &second].concat();
+        // A Property Length is written like a Remaining Length.
+        let message = packet(0x30, &[&text(topic), &packet(0, &properties)[1..]].concat());
+        for piece in [1, message.len()] {
+            let mut gate = connected(
+                Terms::DEFAULT.limits([5_000, 0]).max_control_size(1_000),
+                V5,
+            );
+            message.chunks(piece).for_each(|it| gate.feed(Client, it));
+            assert!(gate.sent_to(Broker).len() < message.len());
+            assert!(
+                matches!(&gate.log.reports[..], [Report::Malformed { what, .. }] if what == "second Topic Alias")
+            );
+        }
+    }
+}
+
+#[test]
+fn a_message_carries_its_topic_if_it_exceeds_the_limit_of_an_earlier_topic_of_its_alias() {
+    let mut gate = connected(BY_TOPIC, V5);
+    gate.forwards(
+        Client,
+        [aliased("roomy", 1, b""), aliased("", 1, LARGE)].concat(),
+    );
+    gate.forwards(
+        Client,
+        [aliased("small", 1, b""), aliased("roomy", 1, b"")].concat(),
+    );
+    gate.forwards(Client, aliased("", 1, b"fits both"));
+    for _ in 0..2 {
+        gate.converts(Client, aliased("", 1, LARGE), aliased("roomy", 1, LARGE));
+    }
+
+    let mut gate = connected(BY_TOPIC.mode(Mode::DryRun), V5);
+    gate.forwards(
+        Client,
+        [aliased("small", 1, b""), aliased("roomy", 1, b"")].concat(),
+    );
+    gate.forwards(Client, aliased("", 1, LARGE));
+}

@@ -127,6 +127,25 @@ fn zeros_between_packets_are_skipped() {
 }
 
 #[test]
+fn more_zeros_in_a_row_than_a_library_writes_are_malformed() {
+    let message = publish_of(V311, 0, 0, 20);
+    for piece in [1, 100, 10_000] {
+        for (zeros, is_skipped) in [(1_024, true), (1_025, false)] {
+            let sent = [vec![0; zeros], message.clone()].concat().repeat(3);
+            let mut gate = connected(TERMS, V311);
+            sent.chunks(piece).for_each(|it| gate.feed(Client, it));
+            gate.sends(Broker, message.repeat(if is_skipped { 3 } else { 0 }));
+            let malformed = Ending::by(Client, Reason::Malformed);
+            assert_eq!(gate.endings(), [(!is_skipped).then_some(malformed); 2]);
+
+            let mut gate = connected(TERMS.mode(Mode::DryRun), V311);
+            sent.chunks(piece).for_each(|it| gate.feed(Client, it));
+            gate.sends(Broker, &sent);
+        }
+    }
+}
+
+#[test]
 fn a_login_without_its_flags_names_no_user() {
     let unflagged = connect(V311, &[], 0x02, &[text("alice"), text("secret")].concat());
     let mut gate = new(TERMS);

@@ -9,8 +9,9 @@ use std::time::{Duration, Instant};
 
 use self::transcript::Transcript;
 use super::{
-    ControlExcess, Direction, Ending, Gate, GateEvent, Hints, JudgedMessage, LoginOutcome,
-    LoginReport, Meter, NotAccepted, Notice, Observer, Recorder, Refusal, Side, Step, TableGrowth,
+    ControlExcess, Direction, Ending, Gate, GateEvent, Hints, JudgedMessage, Load, LoginOutcome,
+    LoginReport, Meter, NotAccepted, Notice, Observer, Recorder, Refusal, Retry, RuleLabel, Side,
+    Step, TableGrowth,
 };
 
 /// A gate between two streams in memory.
@@ -47,6 +48,8 @@ pub(crate) struct Log {
     hints: Vec<Hints>,
     /// The most bytes that the tables of the gate may take.
     room: Option<usize>,
+    /// The messages for which a refusing rate has room.
+    allowance: u64,
 }
 
 impl Observer for Log {
@@ -58,6 +61,14 @@ impl Observer for Log {
     fn over_limit(&mut self, refusal: Refusal, hints: Hints) {
         self.hints.push(hints);
         self.reports.push(Report::Refused(refusal));
+    }
+
+    fn exceeded_rate(&self, _: u64) -> Option<(RuleLabel, Retry)> {
+        (self.allowance == 0).then(|| (RATE.into(), Retry::Soon))
+    }
+
+    fn charge_rates(&mut self, load: Load) {
+        self.allowance -= load.messages;
     }
 
     fn dropped_after_detach(&mut self, _: Direction, _: Option<&str>) {}
@@ -145,6 +156,12 @@ impl Harness {
     /// Allows the tables of the gate so many bytes.
     pub(crate) fn set_room(&mut self, bytes: usize) {
         self.log.room = Some(bytes);
+    }
+
+    /// Gives the client a refusing rate that has room for so many messages.
+    pub(crate) fn set_rate(&mut self, messages: u64) {
+        self.log.allowance = messages;
+        self.gate.set_refusing_rate(Some(RATE.into()));
     }
 
     /// The hints of each refusal so far.
@@ -337,3 +354,4 @@ impl Pipe {
 
 /// More rounds than this mean that the gate is in an endless loop.
 const MAX_ROUNDS: usize = 200_000;
+const RATE: &str = "--rate 1msg/s";

@@ -7,14 +7,14 @@ use std::sync::Arc;
 
 pub(crate) use self::harness::{Harness, Report};
 use policy::{
-    Action, AmqpSize, ByteSize, ClientRule, JudgedMessage, Limit, Mode, OnOversize, Policy,
-    PolicyOptions, PolicySpec, VhostSource, clients_spec, group_spec, limit_spec,
+    Action, AmqpSize, ByteSize, ClientRule, JudgedMessage, Limit, Load, Mode, OnOversize, Policy,
+    PolicyOptions, PolicySpec, RuleLabel, VhostSource, clients_spec, group_spec, limit_spec,
 };
 
 use crate::contract::{
     BrokerView, ControlExcess, Direction, Ending, Escalation, Gate, GateEvent, Hints, LoginOutcome,
-    LoginReport, Meter, NotAccepted, Notice, Recorder, Refusal, ShutdownCommand, Side, SocketFacts,
-    Step, TableGrowth,
+    LoginReport, Meter, NotAccepted, Notice, Recorder, Refusal, Retry, ShutdownCommand, Side,
+    SocketFacts, Step, TableGrowth,
 };
 use crate::protocols::PROTOCOLS;
 use crate::protocols::mqtt::{self, MessageSize};

@@ -51,7 +51,7 @@ fn a_delivery_that_would_return_after_a_reject_is_undeliverable_here_unless_a_ru
             });
             raw.attach(&link(address, Handle(3), Role::Receiver));
             let transfer = on(at_broker(Handle(3)), first(0));
-            let payload = [head, &data(101)].concat();
+            let payload = [head, &data(109)].concat();
             for byte in written(|out| encode::transfer(out, BROKER, &transfer, &payload)) {
                 raw.is_kept(Side::Broker, &[byte]);
             }

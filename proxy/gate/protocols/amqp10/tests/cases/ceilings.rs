@@ -172,7 +172,7 @@ fn leak(raw: &mut Raw, name_len: usize) -> usize {
 #[test]
 fn links_may_grow_as_far_as_the_memory_has_room_and_few_always_fit() {
     for (room, name_len, expected) in [
-        (0, 1, 5_200..5_300),
+        (0, 1, 5_100..5_200),
         (10 << 20, 1, 24_000..27_000),
         (10 << 20, 150, 13_000..16_000),
     ] {

@@ -4,10 +4,6 @@ use super::limits::under;
 use super::*;
 use crate::contract::Side::{Broker, Client};
 
-const NULL: &[u8] = b"\x40";
-/// Azure's clients write this empty array without a constructor.
-const BARE_ARRAY: &[u8] = b"\xE0\x01\0";
-
 /// The first frame of a delivery, with these fields behind `more`.
 fn transfer_with(more: &[u8], last_fields: &[&[u8]], payload_len: usize) -> Vec<u8> {
     let first_fields: [&[u8]; 6] = [b"\x52\x01", b"\x43", b"\xA0\x01t", b"\x43", b"\x42", more];
@@ -72,7 +68,7 @@ fn the_odd_fields_of_all_frames_add_up() {
 }
 
 /// The attach of a sender with this default outcome in its source, and with further fields in its target.
-fn attach_with(outcome: &[u8], address: &str, further_fields: usize) -> Vec<u8> {
+pub(super) fn attach_with(outcome: &[u8], address: &str, further_fields: usize) -> Vec<u8> {
     let source = described(0x28, &[&[NULL; 8][..], &[outcome]].concat());
     let address = text(address);
     let target = described(
@@ -133,77 +129,4 @@ fn an_ambiguous_target_waits_for_the_brokers_product() {
     raw.is_kept(Client, &frame);
     raw.passes(Broker, &hello_of_rabbitmq("4.2.5"));
     assert_eq!(raw.received(Broker), frame);
-}
-
-#[test]
-fn a_message_gets_the_higher_limit_of_its_address_only_if_no_broker_finds_another() {
-    let properties = |to| described(0x73, &[NULL, NULL, &text(to)]);
-    let [big, small] = ["big", "small"].map(properties);
-    let annotations =
-        |value: &[u8]| [b"\0\x53\x72", &compound(0xC1, &[b"\xA3\x01k", value])[..]].concat();
-    let mut covering_header = described(0x70, &[&small]);
-    covering_header[5] = 0;
-
-    for (sections, is_ambiguous) in [
-        ([annotations(b"\xE0\x02\0\xA3"), big.clone()], false),
-        (
-            [annotations(&described(0x24, &[&small])), big.clone()],
-            true,
-        ),
-        ([annotations(BARE_ARRAY), big.clone()], true),
-        ([covering_header, big.clone()], true),
-        ([big, small.clone()], true),
-    ] {
-        // A message that fits every limit needs no check.
-        for (size, passes) in [(100, true), (200, !is_ambiguous)] {
-            let head = sections.concat();
-            let frame = carries(first(0), &[&head[..], &data(size - head.len())].concat());
-            for piece in [1, frame.len()] {
-                let mut raw = Raw::begun(under(&["address:big=200"]), Start::USUAL, None);
-                raw.attach(&Attach {
-                    target: node(None),
-                    ..link("link", OUT, Role::Sender)
-                });
-                frame.chunks(piece).for_each(|it| raw.sends(Client, it));
-                assert_eq!(
-                    raw.received(Broker) == frame,
-                    passes,
-                    "{}",
-                    head.escape_ascii()
-                );
-                assert_eq!(is_malformed(&raw), !passes);
-            }
-        }
-    }
-}
-
-#[test]
-fn a_streamed_message_keeps_the_limit_of_its_address_unless_other_properties_follow() {
-    let properties = |to| described(0x73, &[NULL, NULL, &text(to)]);
-    let anonymous = || {
-        // With a window of one frame, the first frame is judged without the next.
-        let start = Start {
-            broker_window: 1,
-            ..Start::USUAL
-        };
-        let mut raw = Raw::begun(under(&["address:big=200"]), start, None);
-        raw.attach(&Attach {
-            target: node(None),
-            ..link("link", OUT, Role::Sender)
-        });
-        raw
-    };
-
-    for (behind, passes) in [(vec![], true), (properties("small"), false)] {
-        let mut raw = anonymous();
-        raw.passes(Client, &carries(more(first(0)), &properties("big")));
-        raw.sends(Broker, &flow(BROKER, window(1, 10, 0)));
-        let rest = carries(next(), &[behind, data(150)].concat());
-        rest.chunks(1).for_each(|it| raw.sends(Client, it));
-        assert_eq!(raw.refused().is_empty(), passes);
-    }
-
-    let subject = text(&"s".repeat(150));
-    let without_body = described(0x73, &[NULL, NULL, &text("big"), &subject]);
-    anonymous().passes(Client, &carries(first(0), &without_body));
 }

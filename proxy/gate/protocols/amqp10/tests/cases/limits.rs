@@ -149,7 +149,8 @@ fn a_message_gets_the_limit_of_the_address_that_its_broker_uses() {
         (other, Some(""), "small", Some("big"), 100),
         (other, Some(""), "big", Some("tight"), 200),
         (other, Some("/queue"), "big", Some("big"), 100),
-        (unknown, Some(""), "small", Some("big"), 100),
+        (unknown, Some(""), "small", Some("big"), 50),
+        (unknown, Some(""), "tight", None, 50),
         (unknown, Some(""), "big", Some("tight"), 50),
     ] {
         let found = [limit, limit + 1]
@@ -159,13 +160,13 @@ fn a_message_gets_the_limit_of_the_address_that_its_broker_uses() {
 }
 
 #[test]
-fn a_binary_subject_is_a_routing_key_and_an_unreadable_one_raises_no_limit() {
+fn a_binary_subject_is_a_routing_key_and_an_unreadable_one_has_the_smallest_limit() {
     let subject_at = 9;
-    for (constructor, limit) in [(0xA0, 50), (0xC0, 100)] {
+    for (constructor, limit) in [(0xA0, 200), (0xC0, 50)] {
         let found = [limit, limit + 1].map(|size| {
-            let mut payload = with_properties(None, Some("tight"), size);
+            let mut payload = with_properties(None, Some("big"), size);
             payload[subject_at] = constructor;
-            is_allowed(&rabbitmq_hello(), Some("/exchange/x"), &payload)
+            is_allowed(&rabbitmq_hello(), Some("/exchange/y"), &payload)
         });
         assert_eq!(found, [true, false], "{constructor:X}");
     }
@@ -351,7 +352,7 @@ fn only_its_own_management_address_is_exempt_in_front_of_rabbitmq() {
 }
 
 #[test]
-fn a_receive_limit_ignores_a_kibibyte_of_the_sections_before_the_body() {
+fn a_receive_limit_ignores_a_kibibyte_before_the_body_and_the_head_of_its_data() {
     let envelope = |len: usize| {
         let header = b"\0\x53\x70\xC0\x02\x01\x41";
         let size = (len - header.len() - 8) as u32;
@@ -363,10 +364,13 @@ fn a_receive_limit_ignores_a_kibibyte_of_the_sections_before_the_body() {
     for (len, body, passes) in [
         (53, limit, true),
         (53, limit + 1, false),
+        // The first frame ends within the head of the data section.
+        (396, limit, true),
+        (396, limit + 1, false),
         (1_024, limit, true),
         (1_025, limit, false),
     ] {
-        let message = [envelope(len), data(body)].concat();
+        let message = [envelope(len), data(8 + body)].concat();
         let parts = Vec::from_iter(message.chunks(400));
         let frames = parts.iter().enumerate().map(|(at, part)| {
             let head = if at == 0 { first(0) } else { next() };

@@ -1,5 +1,6 @@
 //! Single cases, byte for byte: rules that the random schedules do not cover.
 
+mod addresses;
 mod beginning;
 mod brokers;
 mod ceilings;

@@ -225,7 +225,7 @@ pub(super) fn accepted(first: u32, last: Option<u32>) -> Vec<u8> {
     outcome(BROKER, &Fate::Accepted, true, first, last)
 }
 
-/// A payload of this size with properties: message-id, user-id, to, subject.
+/// A message of this size with properties: message-id, user-id, to, subject.
 pub(super) fn with_properties(to: Option<&str>, subject: Option<&str>, size: usize) -> Vec<u8> {
     let mut fields = vec![0x40, 0x40];
     for field in [to, subject] {
@@ -235,9 +235,7 @@ pub(super) fn with_properties(to: Option<&str>, subject: Option<&str>, size: usi
         }
     }
     let head = [0x00, 0x53, 0x73, 0xC0, fields.len() as u8 + 1, 4];
-    let mut payload = [&head[..], &fields].concat();
-    payload.resize(size, b'p');
-    payload
+    [&head[..], &fields, &data(size - head.len() - fields.len())].concat()
 }
 
 pub(super) fn text(text: &str) -> Vec<u8> {
@@ -293,3 +291,5 @@ fn hello_with_all(properties: &[&[u8]]) -> Vec<u8> {
 }
 
 pub(super) const NULL: &[u8] = &[0x40];
+/// Azure's clients write this empty array without a constructor.
+pub(super) const BARE_ARRAY: &[u8] = b"\xE0\x01\0";

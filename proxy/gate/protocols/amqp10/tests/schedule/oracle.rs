@@ -198,7 +198,7 @@ impl Ends<'_> {
     fn is_over(&self, sent: &Sent) -> bool {
         let (size, content) = (sent.delivery.size(), sent.delivery.content);
         match self.side == Side::Broker && content.is_message(size) {
-            true => size - content.envelope_len() > self.limit,
+            true => size - content.envelope_len(size) > self.limit,
             false => self.whole_size(sent) > self.limit,
         }
     }
