@@ -14,7 +14,7 @@ mod grammar;
 mod script;
 
 pub use certificate::x509;
-pub use gate::{amqp10_gate, amqp091_gate, mqtt_gate};
+pub use gate::{Depth, amqp10_gate, amqp091_gate, mqtt_gate};
 pub use grammar::{amqp10, amqp091, mqtt, proxy_protocol, websocket};
 
 /// All functions, with the names of their fuzz targets.
@@ -25,10 +25,17 @@ pub const ENTRIES: [Entry; 9] = [
     ("proxy_protocol", proxy_protocol),
     ("websocket", websocket),
     ("x509", x509),
-    ("mqtt_gate", mqtt_gate),
-    ("amqp10_gate", amqp10_gate),
-    ("amqp091_gate", amqp091_gate),
+    ("mqtt_gate", |octets| at_both_depths(mqtt_gate, octets)),
+    ("amqp10_gate", |octets| at_both_depths(amqp10_gate, octets)),
+    ("amqp091_gate", |octets| {
+        at_both_depths(amqp091_gate, octets)
+    }),
 ];
 
 /// The name of a fuzz target, and its function.
 pub type Entry = (&'static str, fn(&[u8]));
+
+fn at_both_depths(gate: fn(&[u8], Depth), octets: &[u8]) {
+    gate(octets, Depth::Quick);
+    gate(octets, Depth::Thorough);
+}

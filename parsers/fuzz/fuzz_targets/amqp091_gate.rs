@@ -1,3 +1,6 @@
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|octets: &[u8]| entries::amqp091_gate(octets));
+libfuzzer_sys::fuzz_target!(|octets: &[u8]| entries::amqp091_gate(
+    octets,
+    entries::Depth::of_fuzzer()
+));

@@ -62,9 +62,9 @@ struct LatestSettings {
 
 impl Settings {
     /// Settings with this policy. No limit is advertised, and everything else has its default.
-    pub fn new(policy: Policy) -> Self {
+    pub fn new(policy: impl Into<Arc<Policy>>) -> Self {
         Self {
-            policy: Arc::new(policy),
+            policy: policy.into(),
             max_control_size: ByteSize(128 << 10),
             advertise: Advertise::Nothing,
             amqp091: Arc::default(),

@@ -1,15 +1,15 @@
 //! Generates AMQP 0-9-1 conversations.
 
-use std::collections::BTreeMap;
-
 use parsers::Parsed;
 use parsers::amqp091::{
-    Ack, Cancel, Channel, Close, ConnectionOpen, Consume, Deliver, FrameType, Get, GetOk, Method,
-    Publish, Reject, Return, StartOk, Table, Tune, Version, frame_header, method,
+    Ack, Cancel, Channel, Close, ConnectionOpen, Consume, Deliver, Get, GetOk, Method, Publish,
+    Reject, Return, StartOk, Table, Tune, Version, frame_header, method,
 };
+use policy::AddressSyntax;
 
 use super::super::encode::amqp091 as encode;
 
+use super::addresses::amqp091_messages;
 use super::laws::Dialect;
 use super::scene::Scene;
 use super::{Script, Side};
@@ -35,43 +35,10 @@ pub(super) const DIALECT: Dialect = Dialect {
     unsteady_heartbeat: None,
     // Bodies, and oversized control frames in a dry run, are forwarded before they are complete.
     passes_in_part: true,
-    largest,
+    messages: amqp091_messages,
+    syntax: AddressSyntax::Name,
     most_awaited: 0,
 };
-
-/// Returns the size of the largest complete content: its properties and its body.
-fn largest(mut octets: &[u8]) -> u64 {
-    let mut open: BTreeMap<Channel, (u64, u64)> = BTreeMap::new();
-    let mut largest = 0;
-    while octets.first() == Some(&b'A') {
-        octets = octets.get(8..).unwrap_or_default();
-    }
-    while let Ok(Parsed::Value(header)) = frame_header(octets) {
-        let Some(frame) = octets.get(..header.frame_len()) else {
-            break;
-        };
-        octets = &octets[frame.len()..];
-        let payload = &frame[7..frame.len() - 1];
-        match header.frame_type {
-            FrameType::Header if payload.len() >= 14 => {
-                let body = u64::from_be_bytes(payload[4..12].try_into().expect("8 octets"));
-                let size = body.saturating_add(payload.len() as u64 - 14);
-                open.insert(header.channel, (size, body));
-            }
-            FrameType::Body => {
-                if let Some((_, left)) = open.get_mut(&header.channel) {
-                    *left = left.saturating_sub(payload.len() as u64);
-                }
-            }
-            _ => continue,
-        }
-        if let Some(&(size, 0)) = open.get(&header.channel) {
-            open.remove(&header.channel);
-            largest = largest.max(size);
-        }
-    }
-    largest
-}
 
 /// Starts the conversation with the chosen number of handshake steps.
 fn greet(scene: &mut Scene, script: &mut Script<'_>) {
@@ -199,6 +166,7 @@ fn word(side: Side, what: u8, script: &mut Script<'_>, out: &mut Vec<u8>) {
             method_frame(channel, class, number, script.octets(8), out);
         }
         (22, _) => encode::heartbeat(out),
+        (23, Side::Client) if what & 1 == 1 => copied_message(channel, script, out),
         _ => frame(
             script.octet(),
             Channel(script.number() as u16),
@@ -217,6 +185,26 @@ fn write_publish(what: u8, channel: Channel, script: &mut Script<'_>, out: &mut 
         immediate: bits & 2 != 0,
     };
     encode::basic_publish(out, channel, &publish);
+}
+
+/// Appends a message to the default exchange, with further routing keys in its headers.
+fn copied_message(channel: Channel, script: &mut Script<'_>, out: &mut Vec<u8>) {
+    let long = |bytes: &[u8]| [&(bytes.len() as u32).to_be_bytes(), bytes].concat();
+    let publish = Publish {
+        exchange: b"",
+        routing_key: script.one_of(&[b"a", b"t"]),
+        mandatory: false,
+        immediate: false,
+    };
+    encode::basic_publish(out, channel, &publish);
+
+    let name = script.one_of(&[&b"\x02CC"[..], b"\x03BCC", b"\x02cc"]);
+    let elements: [&[u8]; 4] = [b"S\0\0\0\x01a", b"S\0\0\0\x01t", b"V", b"k"];
+    let keys = [script.one_of(&elements), script.one_of(&elements)].concat();
+    let properties = [&b"\x20\0"[..], &long(&[name, b"A", &long(&keys)].concat())].concat();
+    let size = script.octet();
+    encode::content_header(out, channel, size.into(), &properties);
+    encode::body(out, channel, &vec![b'b'; size.into()]);
 }
 
 fn delivery(what: u8, channel: Channel, script: &mut Script<'_>, out: &mut Vec<u8>) {

@@ -1,16 +1,16 @@
 //! Generates AMQP 1.0 conversations.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use parsers::Parsed;
 use parsers::amqp10::{
     AmqpError, Attach, Begin, Channel, Close, Descriptor, Detach, Disposition, End, Flow, Handle,
     Open, Outcome, Presence, ProtocolHeader, ReceiverSettleMode, Role, SenderSettleMode, Terminus,
     Transfer, frame_header, performative,
 };
+use policy::AddressSyntax;
 
 use super::super::encode::amqp10 as encode;
 
+use super::addresses::amqp10_messages;
 use super::laws::Dialect;
 use super::scene::Scene;
 use super::{Script, Side};
@@ -26,12 +26,13 @@ pub(super) const DIALECT: Dialect = Dialect {
     steady,
     unsteady_heartbeat: Some(b"\0\0\0\x08\x02\0\0\0"),
     passes_in_part: false,
-    largest,
+    messages: amqp10_messages,
+    syntax: AddressSyntax::Node,
     // The performative parser may wait for this many bytes, whatever its ceiling is.
     most_awaited: 1_100,
 };
 
-fn frame_len(octets: &[u8]) -> Option<usize> {
+pub(super) fn frame_len(octets: &[u8]) -> Option<usize> {
     match octets.first() {
         Some(b'A') => (octets.len() >= ProtocolHeader::LEN).then_some(ProtocolHeader::LEN),
         _ => match frame_header(octets) {
@@ -39,40 +40,6 @@ fn frame_len(octets: &[u8]) -> Option<usize> {
             _ => None,
         },
     }
-}
-
-/// Returns the size of the largest complete message. Transfers are counted until `more` is false.
-fn largest(mut octets: &[u8]) -> u64 {
-    let mut open: BTreeMap<(Channel, Handle), u64> = BTreeMap::new();
-    let mut exempt = BTreeSet::new();
-    let mut largest = 0;
-    while let Some(len) = frame_len(octets).filter(|&len| len <= octets.len()) {
-        let (frame, rest) = octets.split_at(len);
-        octets = rest;
-        let Ok(Parsed::Value(header)) = frame_header(frame) else {
-            continue;
-        };
-        let Ok(Parsed::Value(body)) = performative(&header, frame, frame.len()) else {
-            continue;
-        };
-        if let Ok(attach) = body.attach() {
-            let at = (header.channel, attach.handle);
-            open.remove(&at);
-            match attach.target {
-                Terminus::Coordinator => exempt.insert(at),
-                _ => exempt.remove(&at),
-            };
-        } else if let Ok(transfer) = body.transfer() {
-            let at = (header.channel, transfer.handle);
-            let size = open.entry(at).or_default();
-            *size += (frame.len() - transfer.payload_at) as u64;
-            if !transfer.more {
-                let size = open.remove(&at).unwrap_or_default();
-                largest = largest.max(if exempt.contains(&at) { 0 } else { size });
-            }
-        }
-    }
-    largest
 }
 
 /// Returns all frames except flow and disposition, because the gate also sends its own.
@@ -255,6 +222,7 @@ fn word(side: Side, what: u8, script: &mut Script<'_>, out: &mut Vec<u8>) {
         0x29 => out.extend(ProtocolHeader::AMQP.octets()),
         0x2A => encode::sasl_outcome(out, script.octet()),
         0x2B => encode::sasl_init(out, script.one_of(&["PLAIN", "GSSAPI"]), None, None),
+        0x2E | 0x2F if side == Side::Client => sections(script, out),
         _ => {
             let extended = usize::from(what & 1) * 4;
             let body = script.octets(40);
@@ -301,6 +269,45 @@ fn transfer(
     ]
     .concat();
     encode::transfer(out, channel, &transfer, &message[..len]);
+}
+
+/// Appends a delivery of up to eight sections in any order, cut into up to four frames.
+fn sections(script: &mut Script<'_>, out: &mut Vec<u8>) {
+    let (how, id) = (script.octet(), script.number());
+    let mut payload = Vec::new();
+    for _ in 0..=how & 7 {
+        let choice = script.octet();
+        match SECTIONS.get(usize::from(choice & 0xF)) {
+            Some(section) => payload.extend_from_slice(section),
+            None => {
+                payload.extend([0x00, 0x53, 0x75, 0xA0, choice & 0xF0]);
+                payload.resize(payload.len() + usize::from(choice & 0xF0), b'd');
+            }
+        }
+    }
+
+    let mut rest = &payload[..];
+    for frame in 0..=how >> 3 & 3 {
+        let more = frame < how >> 3 & 3;
+        let len = if more { script.octet().into() } else { 480 };
+        let piece;
+        (piece, rest) = rest.split_at(len.min(rest.len()));
+        let transfer = Transfer {
+            handle: Handle(0),
+            delivery_id: (frame == 0).then_some(id),
+            delivery_tag: (frame == 0).then_some(b"tag"),
+            message_format: (frame == 0).then_some(0),
+            settled: Some(how & 0x20 != 0),
+            more,
+            rcv_settle_mode: None,
+            state: None,
+            resume: false,
+            aborted: false,
+            batchable: false,
+            payload_at: 0,
+        };
+        encode::transfer(out, Channel(0), &transfer, piece);
+    }
 }
 
 fn disposition(what: u8, side: Side, channel: Channel, script: &mut Script<'_>, out: &mut Vec<u8>) {
@@ -368,4 +375,20 @@ const MESSAGES: [&[u8]; 4] = [
     b"\x00\x53\x70\xC0\x02\x01\x41\x00\x53\x72\xC1\x06\x02\xA3\x01a\x52\x09\x00\x53\x75\xB0\0\0\x01\0",
     b"\x00\x53\x72\xC1\x1D\x02\xA3\x19x-opt-sizegate-presettled\x41\x00\x53\x75\xB0\0\0\x01\0",
     b"\x00\x53\x73\xC0\x06\x03\x40\x40\xA1\x01a\x00\x53\x75\xB0\0\0\x01\0",
+];
+
+/// Whole sections, and the heads of two lists whose size covers the next section although their count does not.
+const SECTIONS: [&[u8]; 12] = [
+    b"\x00\x53\x73\xC0\x06\x03\x40\x40\xA1\x01a",
+    b"\x00\x53\x73\xC0\x06\x03\x40\x40\xA1\x01t",
+    b"\x00\x53\x73\xC0\x09\x03\x40\x40\xA1\x04$cbs",
+    b"\x00\x53\x73\x45",
+    b"\x00\x53\x70\xC0\x02\x01\x41",
+    b"\x00\x53\x72\xC1\x06\x02\xA3\x01a\x52\x09",
+    b"\x00\x53\x74\xC1\x09\x02\xA1\x01k\xE0\x03\x01\x50\x07",
+    b"\x00\x53\x77\xC0\x0A\x02\x00\x53\x24\x45\xC0\x03\x01\x52\x01",
+    b"\x00\x53\x78\xC1\x01\x00",
+    b"\x00\x53\x77\xE0\x01\x00",
+    b"\x00\x53\x77\xC0\x0C\x00",
+    b"\x00\x53\x70\xC0\x0C\x00",
 ];

@@ -1,16 +1,19 @@
 //! The laws of a gate.
 //!
 //! The result does not depend on how the streams are cut. If there are no limits, valid traffic is
-//! forwarded unchanged.
+//! forwarded unchanged. A message reaches the broker only if it fits the limit of each of its addresses, and the rate.
 
-use super::harness::Report;
-use gate::{ControlExcess, ShutdownCommand};
-use policy::VerdictKind;
+use std::hash::{DefaultHasher, Hasher};
+use std::sync::Arc;
 
-use super::harness::Harness;
+use gate::{ControlExcess, Escalation, ShutdownCommand};
+use policy::{AddressSyntax, Identity, Policy, VerdictKind};
+
+use super::addresses::Message;
+use super::harness::{Harness, Report};
 use super::scene::{Event, Scene};
 use super::terms::Terms;
-use super::{Ending, Meter, SIDES, Script, Side};
+use super::{Depth, Ending, Meter, SIDES, Script, Side};
 
 /// How to generate and check conversations in one protocol.
 pub(super) struct Dialect {
@@ -34,29 +37,37 @@ pub(super) struct Dialect {
     pub(super) unsteady_heartbeat: Option<&'static [u8]>,
     /// Whether part of a frame may be forwarded before the frame proves to be malformed.
     pub(super) passes_in_part: bool,
-    /// Returns the size of the largest complete message sent to the broker. It may be smaller than
-    /// the size that sizegate counts.
-    pub(super) largest: fn(&[u8]) -> u64,
+    /// Returns the complete messages in the bytes that the broker has received, given those that it has sent.
+    pub(super) messages: fn(&[u8], &[u8]) -> Vec<Message>,
+    pub(super) syntax: AddressSyntax,
     /// The maximum number of bytes of a message that the gate waits for. For other frames, the
     /// maximum is the limit for control frames.
     pub(super) most_awaited: usize,
 }
 
 /// Reads a configuration and a conversation from `bytes`, and checks all laws on them.
-pub(super) fn hold(dialect: &Dialect, octets: &[u8]) {
+pub(super) fn hold(dialect: &Dialect, depth: Depth, octets: &[u8]) {
     let mut script = Script::new(octets);
     let terms = Terms::choose(&mut script);
-    let events = Scene::play(dialect, &mut script);
+    let events = Scene::play(dialect, depth, &mut script);
     if std::env::var_os("TRANSCRIPT").is_some() {
         println!("{terms:?}");
         for event in &events {
             println!("{event}");
         }
     }
-    let [whole, frames, octets] = [Cuts::AsSaid, Cuts::Frames, Cuts::Octets]
-        .map(|cuts| Outcome::of(dialect, &terms, &events, cuts).without_heartbeats(dialect));
-    for outcome in [&whole, &frames, &octets] {
-        outcome.assert_limited(dialect, &terms);
+    let finest = match depth {
+        Depth::Quick => Cuts::scattered_by(octets),
+        Depth::Thorough => Cuts::Octets,
+    };
+    let policy = terms.policy();
+    let [whole, frames, octets] = [Cuts::AsSaid, Cuts::Frames, finest]
+        .map(|cuts| Outcome::of(dialect, &terms, &policy, &events, cuts).steadied(dialect));
+    whole.assert_limited(dialect, &terms, &policy);
+    for outcome in [&frames, &octets] {
+        if outcome.heard != whole.heard {
+            outcome.assert_limited(dialect, &terms, &policy);
+        }
     }
     let is_silent = terms.change_nothing(dialect.name);
     if is_silent {
@@ -101,8 +112,31 @@ enum Cuts {
     AsSaid,
     /// As in the conversation, and after each frame.
     Frames,
+    /// After each frame, and at a place in some frames that this seed chooses.
+    Scattered(u64),
     /// After each byte.
     Octets,
+}
+
+impl Cuts {
+    fn scattered_by(input: &[u8]) -> Self {
+        let mut hasher = DefaultHasher::new();
+        hasher.write(input);
+        Self::Scattered(hasher.finish())
+    }
+
+    /// The most bytes of the next piece. Most cuts are in the head of a frame, where a gate has to wait for more.
+    fn next_len(&mut self) -> usize {
+        match self {
+            Self::AsSaid | Self::Frames => usize::MAX,
+            Self::Scattered(seed) => {
+                *seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+                let range = [8, 32, 256, 256][(*seed >> 62) as usize];
+                1 + (*seed >> 32) as usize % range
+            }
+            Self::Octets => 1,
+        }
+    }
 }
 
 /// The result of a conversation.
@@ -122,6 +156,8 @@ struct Outcome {
     has_waited: bool,
     /// Whether the gate has seen how the login ended.
     has_seen_login: bool,
+    /// Whether the gate has closed the connection within a frame to the broker.
+    is_cut_off: bool,
     meter: Meter,
     reports: Vec<Report>,
 }
@@ -149,8 +185,17 @@ impl Told {
 
 impl Outcome {
     /// Runs a conversation through a gate.
-    fn of(dialect: &Dialect, terms: &Terms, events: &[Event], cuts: Cuts) -> Self {
-        let mut gate = Harness::new(terms.gate(dialect.name));
+    fn of(
+        dialect: &Dialect,
+        terms: &Terms,
+        policy: &Arc<Policy>,
+        events: &[Event],
+        mut cuts: Cuts,
+    ) -> Self {
+        let mut gate = Harness::new(terms.gate(dialect.name, policy));
+        if let Some(messages) = terms.allowance {
+            gate.set_rate(messages);
+        }
         let most_awaited = dialect.most_awaited.max(terms.max_control_size as usize);
         let mut said = [Vec::new(), Vec::new()];
         let mut has_waited = false;
@@ -160,10 +205,12 @@ impl Outcome {
                 Event::Says(side, octets) => {
                     let mut rest = &octets[..];
                     while !rest.is_empty() {
+                        let most = &rest[..cuts.next_len().min(rest.len())];
                         let len = match cuts {
-                            Cuts::AsSaid => rest.len(),
-                            Cuts::Frames => frames[*side as usize].take(dialect, *side, rest),
-                            Cuts::Octets => 1,
+                            Cuts::AsSaid | Cuts::Octets => most.len(),
+                            Cuts::Frames | Cuts::Scattered(_) => {
+                                frames[*side as usize].take(dialect, *side, most)
+                            }
                         };
                         let (piece, behind) = rest.split_at(len);
                         rest = behind;
@@ -202,6 +249,10 @@ impl Outcome {
             decided: gate.gate.ending(),
             undecided: SIDES.map(|side| gate.undecided(side)),
             has_seen_login: gate.login_outcome().is_some(),
+            is_cut_off: gate
+                .hints()
+                .iter()
+                .any(|it| it.escalation == Some(Escalation::WithinLastFrame)),
             meter: std::mem::take(&mut gate.meter),
             reports: std::mem::take(&mut gate.log.reports),
             said,
@@ -211,8 +262,8 @@ impl Outcome {
         outcome
     }
 
-    /// Removes the heartbeats that may depend on cuts, which needs a refusal.
-    fn without_heartbeats(mut self, dialect: &Dialect) -> Self {
+    /// Removes what may depend on cuts, which needs a refusal: heartbeats, and the part of a frame that is cut off.
+    fn steadied(mut self, dialect: &Dialect) -> Self {
         let is_denial =
             |it: &Report| matches!(it, Report::Refused(it) if it.verdict == VerdictKind::Denied);
         if dialect.unsteady_heartbeat.is_none() || !self.reports.iter().any(is_denial) {
@@ -224,7 +275,8 @@ impl Outcome {
             while !rest.is_empty() {
                 let (frame, behind) =
                     rest.split_at(Frame::default().take(dialect, side.other(), rest));
-                if Some(frame) != dialect.unsteady_heartbeat {
+                let is_part = (dialect.frame_len)(side.other(), frame) != Some(frame.len());
+                if Some(frame) != dialect.unsteady_heartbeat && !(is_part && self.is_cut_off) {
                     self.heard[side as usize].extend_from_slice(frame);
                 }
                 rest = behind;
@@ -233,16 +285,26 @@ impl Outcome {
         self
     }
 
-    /// Checks that no message over the limit reached the broker.
-    fn assert_limited(&self, dialect: &Dialect, terms: &Terms) {
-        let Some(limit) = terms.largest_limit() else {
+    /// Checks that no message over the limit of one of its addresses has reached the broker, and none beyond the rate.
+    fn assert_limited(&self, dialect: &Dialect, terms: &Terms, policy: &Arc<Policy>) {
+        if !terms.are_enforced() {
             return;
-        };
-        let heard = &self.heard[Side::Broker as usize];
-        let largest = (dialect.largest)(heard);
+        }
+        let [heard, said] = [&self.heard, &self.said].map(|it| &it[Side::Broker as usize]);
+        let limits = policy.identify(&Identity::default(), dialect.syntax);
+        let mut charged = 0;
+        for Message { size, addresses } in (dialect.messages)(heard, said) {
+            let limit = terms.largest_message(&limits, &addresses);
+            assert!(
+                size <= limit,
+                "the broker got a message of {size} bytes, limit {limit}: {}",
+                heard.escape_ascii()
+            );
+            charged += u64::from(!addresses.iter().all(|it| limits.is_management(it)));
+        }
         assert!(
-            largest <= limit,
-            "the broker got a message of {largest} bytes, limit {limit}: {}",
+            terms.allowance.is_none_or(|allowance| charged <= allowance),
+            "the broker got {charged} messages: {}",
             heard.escape_ascii()
         );
     }

@@ -4,6 +4,7 @@
 //! rest of the conversation. This module checks the laws of a gate; the modules for the protocols
 //! generate the frames.
 
+mod addresses;
 mod amqp091;
 mod amqp10;
 #[allow(
@@ -18,6 +19,8 @@ mod mqtt;
 mod scene;
 mod terms;
 
+use std::sync::LazyLock;
+
 // Imports for the harness.
 use gate::{
     ControlExcess, Ending, Gate, GateEvent, Hints, LoginOutcome, LoginReport, Meter, NotAccepted,
@@ -28,19 +31,49 @@ use policy::{Direction, JudgedMessage, Load, RuleLabel};
 use super::script::Script;
 use laws::Dialect;
 
+/// How much time an input gets. The laws are the same.
+#[derive(Clone, Copy, Debug)]
+pub enum Depth {
+    /// The conversation is short, and each frame is cut in a few places that depend on the input. That finds more paths.
+    Quick,
+    /// The conversation may be long enough to fill a table, and is cut after each byte.
+    Thorough,
+}
+
+impl Depth {
+    /// The depth of a fuzzer: thorough if the variable `THOROUGH` is set.
+    pub fn of_fuzzer() -> Self {
+        static IS_THOROUGH: LazyLock<bool> =
+            LazyLock::new(|| std::env::var_os("THOROUGH").is_some());
+        if *IS_THOROUGH {
+            Self::Thorough
+        } else {
+            Self::Quick
+        }
+    }
+
+    /// The bytes after which a conversation ends.
+    fn max_len(self) -> usize {
+        match self {
+            Self::Quick => 3 << 10,
+            Self::Thorough => 64 << 10,
+        }
+    }
+}
+
 /// Fuzzes the MQTT gate, between a client and a broker.
-pub fn mqtt_gate(octets: &[u8]) {
-    laws::hold(&mqtt::DIALECT, octets);
+pub fn mqtt_gate(octets: &[u8], depth: Depth) {
+    laws::hold(&mqtt::DIALECT, depth, octets);
 }
 
 /// Fuzzes the AMQP 1.0 gate, between a client and a broker.
-pub fn amqp10_gate(octets: &[u8]) {
-    laws::hold(&amqp10::DIALECT, octets);
+pub fn amqp10_gate(octets: &[u8], depth: Depth) {
+    laws::hold(&amqp10::DIALECT, depth, octets);
 }
 
 /// Fuzzes the AMQP 0-9-1 gate, between a client and a broker.
-pub fn amqp091_gate(octets: &[u8]) {
-    laws::hold(&amqp091::DIALECT, octets);
+pub fn amqp091_gate(octets: &[u8], depth: Depth) {
+    laws::hold(&amqp091::DIALECT, depth, octets);
 }
 
 /// Both peers of a gate.

@@ -5,6 +5,9 @@ use std::collections::BTreeSet;
 use parsers::Parsed;
 use parsers::mqtt::{FixedHeader, PacketType, QoS, Version, fixed_header};
 
+use policy::AddressSyntax;
+
+use super::addresses::mqtt_messages;
 use super::laws::Dialect;
 use super::scene::Scene;
 use super::{Script, Side};
@@ -23,35 +26,11 @@ pub(super) const DIALECT: Dialect = Dialect {
     steady: <[u8]>::to_vec,
     unsteady_heartbeat: None,
     passes_in_part: false,
-    largest,
+    messages: mqtt_messages,
+    syntax: AddressSyntax::Topic,
     // Enough for the longest property of a PUBLISH, which is a User Property.
     most_awaited: 131_078,
 };
-
-/// Returns the size of the largest payload in a stream that begins with a CONNECT. The topic, the identifier
-/// and the properties of a message do not always count.
-fn largest(mut bytes: &[u8]) -> u64 {
-    let mut largest = 0;
-    let mut version = Version::V3;
-    while let Ok(Parsed::Value(header)) = fixed_header(bytes) {
-        let Some(packet) = bytes.get(..header.packet_len()) else {
-            break;
-        };
-        bytes = &bytes[packet.len()..];
-        if header.packet_type == PacketType::Connect && packet[header.len..].starts_with(V5) {
-            version = Version::V5;
-        }
-        if header.packet_type == PacketType::Publish
-            && let Ok(Parsed::Value(message)) = parsers::mqtt::publish(&header, version, packet)
-        {
-            largest = largest.max(message.payload_len as u64);
-        }
-    }
-    largest
-}
-
-/// The protocol name and the version of a CONNECT with MQTT 5.0.
-const V5: &[u8] = b"\0\x04MQTT\x05";
 
 /// Starts the conversation with a CONNECT and a CONNACK, or with nothing.
 fn greet(scene: &mut Scene, script: &mut Script<'_>) {

@@ -4,8 +4,7 @@ use std::fmt;
 
 use gate::Side;
 
-use super::terms::LONGEST_CONVERSATION;
-use super::{Dialect, SIDES, Script};
+use super::{Depth, Dialect, SIDES, Script};
 
 /// An event for a gate.
 #[derive(Clone, Debug)]
@@ -39,6 +38,8 @@ pub(super) struct Scene {
     waiting: [Vec<u8>; 2],
     /// The length of all bytes so far.
     len: usize,
+    /// The length at which the conversation ends.
+    max_len: usize,
     /// Whether the connection has ended, which happens at most once.
     is_over: bool,
 }
@@ -48,10 +49,13 @@ impl Scene {
     ///
     /// Each step starts with a byte. Its top bit selects the peer, the next bit sends the peer's
     /// queued bytes, and the other bits select what to do.
-    pub(super) fn play(dialect: &Dialect, script: &mut Script<'_>) -> Vec<Event> {
-        let mut scene = Self::default();
+    pub(super) fn play(dialect: &Dialect, depth: Depth, script: &mut Script<'_>) -> Vec<Event> {
+        let mut scene = Self {
+            max_len: depth.max_len(),
+            ..Self::default()
+        };
         (dialect.greet)(&mut scene, script);
-        while !script.is_over() && scene.len < LONGEST_CONVERSATION as usize {
+        while !script.is_over() && scene.len < scene.max_len {
             let line = script.octet();
             let side = if line & 0x80 == 0 {
                 Side::Client
@@ -85,7 +89,7 @@ impl Scene {
             0x32 => {
                 let times = usize::from(script.octet());
                 let octets = self.waiting[side as usize].clone();
-                let room = (LONGEST_CONVERSATION as usize).saturating_sub(self.len);
+                let room = self.max_len.saturating_sub(self.len);
                 let times = times.min(room / octets.len().max(1));
                 self.says(side, |out| out.extend(octets.repeat(times)));
             }

@@ -8,11 +8,11 @@ use gate::protocols::amqp10::{self, Presettled};
 use gate::protocols::mqtt::{self, MessageSize};
 use gate::protocols::{Advertise, OnUnknown, Opening, PROTOCOLS, Settings};
 use policy::{
-    AddressPattern, ByteSize, Glob, Limit, Mode, OnOversize, Policy, PolicySpec, Rule, Selector,
-    VhostPattern, VhostSource,
+    AddressPattern, ByteSize, Direction, Glob, Limit, Limits, Mode, OnOversize, Policy, PolicySpec,
+    Rule, Selector, VhostPattern, VhostSource,
 };
 
-use super::Script;
+use super::{Depth, Script};
 
 /// The generated configuration.
 #[derive(Clone, Debug)]
@@ -23,6 +23,10 @@ pub(super) struct Terms {
     pub(super) presettled: Presettled,
     on_opaque: OnUnknown,
     mqtt: mqtt::Settings,
+    /// Whether all rules name only an address, so that the limit of a message does not depend on its sender.
+    is_by_address: bool,
+    /// The messages for which a refusing rate has room.
+    pub(super) allowance: Option<u64>,
 }
 
 impl Terms {
@@ -45,12 +49,22 @@ impl Terms {
             spec.send_rules = rules(size(4));
             spec.receive_rules = rules(size(6));
         }
+        let max_control_size = match how & 0x60 {
+            0x40 => 200,
+            _ => 128 << 10,
+        };
+        let is_by_address = protocol & 0x40 != 0;
+        if is_by_address {
+            spec.send_rules = rules(size(4));
+            spec.send_rules.retain(|rule| rule.address().is_some());
+            spec.options.management = Some(limit(true, ByteSize(200), "--max-control-size"));
+        }
         Self {
+            // The policy does not know of this rate, so only a size limit keeps the gate from forwarding bytes unread.
+            allowance: (protocol & 0x80 != 0 && how & 1 != 0).then_some(2),
+            is_by_address,
             spec,
-            max_control_size: match how & 0x60 {
-                0x40 => 200,
-                _ => 128 << 10,
-            },
+            max_control_size,
             advertise: [Advertise::Nothing, Advertise::Largest][usize::from(how >> 7)],
             presettled: [Presettled::Forward, Presettled::Unsettled][usize::from(protocol & 1)],
             on_opaque: [OnUnknown::Close, OnUnknown::Forward][usize::from(protocol >> 1 & 1)],
@@ -70,32 +84,41 @@ impl Terms {
         // with wrong numbers.
         let is_counted = protocol == "amqp10" && spec.on_oversize == OnOversize::Close;
         let is_passive = is_free && self.presettled == Presettled::Forward && !is_counted;
-        (spec.mode == Mode::DryRun || is_passive) && self.max_control_size > LONGEST_CONVERSATION
+        (spec.mode == Mode::DryRun || is_passive)
+            && self.max_control_size > Depth::Thorough.max_len() as u64
     }
 
-    /// The largest message that any client may send; `None` if no limit is enforced, or if
-    /// encrypted traffic may pass.
-    pub(super) fn largest_limit(&self) -> Option<u64> {
+    /// Whether the limits hold for all bytes. They do not in a dry run, or if encrypted traffic may pass.
+    pub(super) fn are_enforced(&self) -> bool {
         let spec = &self.spec;
-        let rules = spec.send_rules.iter().map(|rule| rule.limit().size.0);
-        let limits: Vec<u64> = rules.chain([spec.send.size.0]).collect();
-        let is_enforced = spec.mode == Mode::Enforce
-            && self.on_opaque == OnUnknown::Close
-            && !limits.contains(&0);
+        spec.mode == Mode::Enforce && self.on_opaque == OnUnknown::Close && spec.send.size.0 > 0
+    }
+
+    /// The largest message that any client may send to all of these addresses.
+    pub(super) fn largest_message(&self, limits: &Limits, addresses: &[Vec<u8>]) -> u64 {
+        let spec = &self.spec;
+        let all = spec.send_rules.iter().map(Rule::limit).chain([&spec.send]);
+        let largest = all
+            .chain(&spec.options.management)
+            .map(Limit::ceiling)
+            .max();
+
+        let own = addresses.iter().filter(|_| self.is_by_address);
+        let own = own.map(|address| limits.limit(Direction::ToBroker, address).ceiling());
         // The mark for a presettled message does not count.
         let mark = match self.presettled {
             Presettled::Forward => 0,
             Presettled::Unsettled => 64,
         };
-        limits
-            .into_iter()
-            .max()
-            .filter(|_| is_enforced)
-            .map(|most| most + mark)
+        own.chain(largest).min().unwrap_or(0) + mark
+    }
+
+    pub(super) fn policy(&self) -> Arc<Policy> {
+        Arc::new(Policy::compile(&self.spec))
     }
 
     /// Creates a gate for the protocol with this name.
-    pub(super) fn gate(&self, protocol: &str) -> Box<dyn Gate> {
+    pub(super) fn gate(&self, protocol: &str, policy: &Arc<Policy>) -> Box<dyn Gate> {
         let settings = Arc::new(Settings {
             max_control_size: ByteSize(self.max_control_size),
             advertise: self.advertise,
@@ -104,7 +127,7 @@ impl Terms {
                 presettled: self.presettled,
             },
             mqtt: self.mqtt,
-            ..Settings::new(Policy::compile(&self.spec))
+            ..Settings::new(Arc::clone(policy))
         });
         let protocol = PROTOCOLS.iter().find(|known| known.name == protocol);
         (protocol.expect("a supported protocol").open)(
@@ -132,8 +155,6 @@ fn rules(size: ByteSize) -> Vec<Rule> {
     selectors.into_iter().flatten().map(rule).collect()
 }
 
-/// The maximum length of a conversation in bytes.
-pub(super) const LONGEST_CONVERSATION: u64 = 64 << 10;
 const SIZES: [u64; 4] = [100, 16, 40, 400];
 const ON_OVERSIZE: [OnOversize; 4] = [
     OnOversize::Reject,

@@ -68,7 +68,7 @@ impl Observer for Log {
     }
 
     fn charge_rates(&mut self, load: Load) {
-        self.allowance -= load.messages;
+        self.allowance = self.allowance.saturating_sub(load.messages);
     }
 
     fn dropped_after_detach(&mut self, _: Direction, _: Option<&str>) {}
