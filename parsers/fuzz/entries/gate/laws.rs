@@ -90,8 +90,8 @@ pub(super) fn hold(dialect: &Dialect, depth: Depth, octets: &[u8]) {
     }
     // If a peer had to wait, the other peer's bytes may have been forwarded earlier or later, so
     // the results may differ. The same is true after a peer ends the connection or breaks the
-    // protocol.
-    if !octets.has_waited && !whole.has_waited {
+    // protocol. And a message counts as resent only if the refusal before it has left, which needs a cut between them.
+    if !octets.has_waited && !whole.has_waited && !octets.has_looped {
         octets.assert_same(&whole, told, "at once");
         let is_over = octets.is_over() || octets.has_left(dialect);
         if !is_over && !(dialect.hurries)(&octets.said) {
@@ -158,6 +158,8 @@ struct Outcome {
     has_seen_login: bool,
     /// Whether the gate has closed the connection within a frame to the broker.
     is_cut_off: bool,
+    /// Whether the gate has taken the client's messages for a loop.
+    has_looped: bool,
     meter: Meter,
     reports: Vec<Report>,
 }
@@ -243,16 +245,16 @@ impl Outcome {
                 }
             }
         }
+        let [is_cut_off, has_looped] = [Escalation::WithinLastFrame, Escalation::Loop]
+            .map(|how| gate.hints().iter().any(|it| it.escalation == Some(how)));
         let outcome = Self {
             heard: SIDES.map(|side| gate.sent_to(side)),
             endings: SIDES.map(|side| gate.ending(side)),
             decided: gate.gate.ending(),
             undecided: SIDES.map(|side| gate.undecided(side)),
             has_seen_login: gate.login_outcome().is_some(),
-            is_cut_off: gate
-                .hints()
-                .iter()
-                .any(|it| it.escalation == Some(Escalation::WithinLastFrame)),
+            is_cut_off,
+            has_looped,
             meter: std::mem::take(&mut gate.meter),
             reports: std::mem::take(&mut gate.log.reports),
             said,

@@ -161,6 +161,8 @@ impl Peer {
     ) -> Result<usize, Halt> {
         let rest = match self.rest.as_deref_mut().expect("a packet is being read") {
             PacketRest::Publish(rest) => rest,
+            // A surplus byte is a fault only once it has arrived.
+            PacketRest::Control(_) if input.is_empty() => return Err(Halt::NeedMore(1)),
             PacketRest::Control(fields) => {
                 let len = arrived(fields.check_next(input)?)?;
                 self.rest.take_if(|rest| rest.left() == 0);
