@@ -123,7 +123,7 @@ pub(super) fn amqp10_messages(heard: &[u8], said: &[u8]) -> Vec<Message> {
         };
         let at = (body.header.channel, transfer.handle);
         (payloads.entry(at).or_default()).extend_from_slice(&frame[transfer.payload_at..]);
-        if transfer.more {
+        if transfer.more && !transfer.aborted {
             continue;
         }
 

@@ -37,7 +37,8 @@ pub(super) const DIALECT: Dialect = Dialect {
     passes_in_part: true,
     messages: amqp091_messages,
     syntax: AddressSyntax::Name,
-    most_awaited: 0,
+    // The check of a long frame waits for the short strings before its first long one: at most four.
+    most_awaited: 1_100,
 };
 
 /// Starts the conversation with the chosen number of handshake steps.

@@ -50,7 +50,8 @@ pub(super) fn hold(dialect: &Dialect, depth: Depth, octets: &[u8]) {
     let mut script = Script::new(octets);
     let terms = Terms::choose(&mut script);
     let events = Scene::play(dialect, depth, &mut script);
-    if std::env::var_os("TRANSCRIPT").is_some() {
+    let is_shown = std::env::var_os("TRANSCRIPT").is_some();
+    if is_shown {
         println!("{terms:?}");
         for event in &events {
             println!("{event}");
@@ -63,6 +64,17 @@ pub(super) fn hold(dialect: &Dialect, depth: Depth, octets: &[u8]) {
     let policy = terms.policy();
     let [whole, frames, octets] = [Cuts::AsSaid, Cuts::Frames, finest]
         .map(|cuts| Outcome::of(dialect, &terms, &policy, &events, cuts).steadied(dialect));
+    if is_shown {
+        for (cuts, outcome) in [
+            ("at once", &whole),
+            ("frames", &frames),
+            ("finest", &octets),
+        ] {
+            let [client, broker] = outcome.heard.each_ref().map(|it| it.escape_ascii());
+            println!("{cuts}: {:?}, {:?}", outcome.endings, outcome.reports);
+            println!("  to the client: {client}\n  to the broker: {broker}");
+        }
+    }
     whole.assert_limited(dialect, &terms, &policy);
     for outcome in [&frames, &octets] {
         if outcome.heard != whole.heard {
@@ -80,13 +92,18 @@ pub(super) fn hold(dialect: &Dialect, depth: Depth, octets: &[u8]) {
     }
     let is_broken = dialect.passes_in_part && octets.is_over();
     let told = if is_broken {
-        Told::ButDryRuns
+        Told::OfBrokenFrame
     } else {
         Told::All
     };
     octets.assert_same(&frames, told, "frame by frame");
     if !is_broken {
-        octets.assert_same_octets(&frames, <[u8]>::to_vec, "frame by frame");
+        // A client gets no answer after its close. If that close has waited, a cut can let it overtake an answer.
+        let sides = match octets.has_waited && (dialect.leaves)(Side::Client, &octets.said[0]) {
+            true => &[Side::Broker][..],
+            false => &SIDES,
+        };
+        octets.assert_same_octets(&frames, sides, <[u8]>::to_vec, "frame by frame");
     }
     // If a peer had to wait, the other peer's bytes may have been forwarded earlier or later, so
     // the results may differ. The same is true after a peer ends the connection or breaks the
@@ -94,13 +111,15 @@ pub(super) fn hold(dialect: &Dialect, depth: Depth, octets: &[u8]) {
     if !octets.has_waited && !whole.has_waited && !octets.has_looped {
         octets.assert_same(&whole, told, "at once");
         let is_over = octets.is_over() || octets.has_left(dialect);
-        if !is_over && !(dialect.hurries)(&octets.said) {
+        // A method of AMQP 0-9-1 waits for the rest of its content header only if the two begin in one piece.
+        let waits_alike = octets.undecided == whole.undecided;
+        if !is_over && waits_alike && !(dialect.hurries)(&octets.said) {
             let part = if is_silent {
                 <[u8]>::to_vec
             } else {
                 dialect.steady
             };
-            octets.assert_same_octets(&whole, part, "at once");
+            octets.assert_same_octets(&whole, &SIDES, part, "at once");
         }
     }
 }
@@ -168,20 +187,24 @@ struct Outcome {
 #[derive(Clone, Copy)]
 enum Told {
     All,
-    /// All except those of dry runs: the gate may report a frame before it proves to be
-    /// malformed.
-    ButDryRuns,
+    /// The gate may report a frame in a dry run before it proves to be malformed, so those reports are left out. So is the
+    /// text of the fault, because the end of a frame with two faults is checked first only if it has arrived.
+    OfBrokenFrame,
 }
 
 impl Told {
-    fn of(self, reports: &[Report]) -> Vec<&Report> {
-        let is_told = |report: &&Report| match report {
-            Report::ControlOversize(ControlExcess { verdict, .. }) => {
-                matches!(self, Self::All) || *verdict != VerdictKind::WouldDeny
+    /// The reports, and only the side of a fault whose text may differ.
+    fn of(self, reports: &[Report]) -> Vec<Result<&Report, &Side>> {
+        let told = reports.iter().filter_map(|report| match (self, report) {
+            (Self::OfBrokenFrame, Report::ControlOversize(ControlExcess { verdict, .. }))
+                if *verdict == VerdictKind::WouldDeny =>
+            {
+                None
             }
-            _ => true,
-        };
-        reports.iter().filter(is_told).collect()
+            (Self::OfBrokenFrame, Report::Malformed { side, .. }) => Some(Err(side)),
+            _ => Some(Ok(report)),
+        });
+        told.collect()
     }
 }
 
@@ -349,9 +372,15 @@ impl Outcome {
         assert_eq!(first(self), first(other), "how it ends {cuts}");
     }
 
-    /// Checks that both peers received the same bytes. `part` selects the bytes to compare.
-    fn assert_same_octets(&self, other: &Self, part: fn(&[u8]) -> Vec<u8>, cuts: &str) {
-        for side in SIDES {
+    /// Checks that these peers received the same bytes. `part` selects the bytes to compare.
+    fn assert_same_octets(
+        &self,
+        other: &Self,
+        sides: &[Side],
+        part: fn(&[u8]) -> Vec<u8>,
+        cuts: &str,
+    ) {
+        for &side in sides {
             let heard = |outcome: &Self| part(&outcome.heard[side as usize]);
             let [octets, other] = [heard(self), heard(other)];
             assert!(

@@ -42,6 +42,7 @@ pub enum Depth {
 
 impl Depth {
     /// The depth of a fuzzer: thorough if the variable `THOROUGH` is set.
+    #[allow(dead_code, reason = "the replay of the tests names its depths")]
     pub fn of_fuzzer() -> Self {
         static IS_THOROUGH: LazyLock<bool> =
             LazyLock::new(|| std::env::var_os("THOROUGH").is_some());

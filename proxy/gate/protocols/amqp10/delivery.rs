@@ -31,6 +31,8 @@ pub(super) struct Delivery {
     /// Whether the sender has aborted it. Some brokers ignore that and process the message, so it is
     /// counted like any other.
     is_aborted: bool,
+    /// Whether its latest frame has that flag. A broker may take a later frame for the start of a new message.
+    ends_in_abort: bool,
     /// Whether the receiver settles it second (§2.8.3).
     second: bool,
     /// Its transaction.
@@ -277,6 +279,7 @@ impl Delivery {
         self.latest = len as u32;
         self.settled |= transfer.settled == Some(true);
         self.is_aborted |= transfer.aborted;
+        self.ends_in_abort = transfer.aborted;
         if let Some(txn_id) = txn_id(transfer) {
             self.txn_id.get_or_insert_with(|| txn_id.into());
         }
@@ -467,6 +470,10 @@ impl Delivery {
 
     pub(super) fn is_second(&self) -> bool {
         self.second
+    }
+
+    pub(super) fn ends_in_abort(&self) -> bool {
+        self.ends_in_abort
     }
 
     pub(super) fn is_aborted(&self) -> bool {

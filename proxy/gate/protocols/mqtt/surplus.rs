@@ -7,7 +7,7 @@ use parsers::mqtt::{FixedHeader, without_surplus};
 
 use super::connection::Connection;
 use super::{Fault, Halt};
-use crate::contract::{Recorder, Side};
+use crate::contract::{Phase, Recorder, Side};
 
 impl Connection {
     /// Forwards the complete packet at the front of `input`, whose fields end at the offset `at`.
@@ -36,7 +36,11 @@ impl Connection {
     /// Skips the zeros at the front of `input`, where a packet should begin.
     #[cold]
     pub(super) fn stray_zeros(&mut self, input: &[u8]) -> Result<usize, Halt> {
-        let allowed = usize::from(MAX_ZEROS - self.zeros);
+        let mut allowed = usize::from(MAX_ZEROS - self.zeros);
+        // Until the broker has accepted the client, each byte counts towards `--max-control-size`.
+        if self.guard.phase() != Phase::Accepted {
+            allowed = allowed.min(1);
+        }
         let len = (input.iter().take(allowed))
             .take_while(|&&byte| byte == 0)
             .count();

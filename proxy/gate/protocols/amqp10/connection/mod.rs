@@ -424,10 +424,13 @@ impl FrameHandler for Connection {
                 None
             }
             // Nothing may follow the end of the session.
-            FollowUp::SecondHalf(at, second) if self.sessions[at].is_refused() => Some(Decision {
-                drop: second.forward,
-                ..Decision::default()
-            }),
+            FollowUp::SecondHalf(at, second) if self.sessions[at].is_refused() => {
+                self.stream_mut(from).unfinished.abandon();
+                Some(Decision {
+                    drop: second.forward,
+                    ..Decision::default()
+                })
+            }
             FollowUp::SecondHalf(at, second) => {
                 self.sessions[at].forward_second_half(from);
                 Some(*second)

@@ -179,9 +179,12 @@ impl Link {
     }
 
     /// Whether a transfer begins another delivery because the sender has aborted the current one.
+    ///
+    /// A broker that ignores `aborted` must not join the two. By their sources, proton-j begins a delivery at a new id,
+    /// RabbitMQ 3 fails at it, and RabbitMQ 4 honours the flag.
     pub(in super::super) fn is_next(&self, transfer: &Transfer<'_>) -> bool {
         self.current.as_ref().is_some_and(|delivery| {
-            delivery.is_aborted() && transfer.delivery_id.is_some_and(|id| id != delivery.id())
+            delivery.ends_in_abort() && transfer.delivery_id.is_some_and(|id| id != delivery.id())
         })
     }
 
@@ -203,6 +206,7 @@ impl Link {
     pub(in super::super) fn end_forwarded(
         &mut self,
         last: &IncomingTransfer<'_>,
+        frame: LastFrame,
         cx: &mut Context<'_>,
         recorder: &mut Recorder<'_>,
     ) {
@@ -211,7 +215,7 @@ impl Link {
             && !self.is_control()
         {
             let frame = match self.unread_len() {
-                0 => LastFrame::of(last.len(), last.input),
+                0 => frame,
                 // Its unread bytes may still refuse the message.
                 _ => LastFrame::Partial,
             };

@@ -19,6 +19,7 @@ use super::Session;
 use super::unfinished::IdOrder;
 use crate::contract::{Hints, Meter, Recorder, RefusedIds, Side};
 use crate::guard::observe_control;
+use crate::walk::LastFrame;
 
 impl Session {
     /// The fast path: counts a run of small messages on one link exactly as [`Session::transfer`] would.
@@ -353,10 +354,11 @@ impl Session {
             }
         }
 
+        let arrived = LastFrame::of(len, incoming.input);
         // Without a translator both sides have the same ids, and the frame passes unchanged.
         let Some(translator) = &mut deliveries.translator else {
             if incoming.is_last() {
-                link.end_forwarded(incoming, cx, recorder);
+                link.end_forwarded(incoming, arrived, cx, recorder);
             }
             return Ok(len);
         };
@@ -367,9 +369,6 @@ impl Session {
         if is_aborted || incoming.is_last() && delivery.is_settled() {
             translator.forget(id);
         }
-        if incoming.is_last() {
-            link.end_forwarded(incoming, cx, recorder);
-        }
 
         let is_first = known_id.is_none();
         let wanted = Wanted {
@@ -379,6 +378,16 @@ impl Session {
             ceiling: cx.frame_ceiling(from.other()),
         };
         let front = front(incoming, wanted);
+        if incoming.is_last() {
+            // The second half of a split frame may never get room in the window.
+            let is_split = matches!(front, Some((_, Some(_))));
+            let frame = if is_split {
+                LastFrame::Partial
+            } else {
+                arrived
+            };
+            link.end_forwarded(incoming, frame, cx, recorder);
+        }
 
         if let Some(rewrite) = rewrite.filter(|rewrite| is_first && rewrite.how == How::Unsettled) {
             deliveries.unsettled.add(received_id, key, &rewrite);
