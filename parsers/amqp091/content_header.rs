@@ -100,11 +100,6 @@ pub fn may_hide_copies(properties: &[u8]) -> bool {
 
 const COPIES: &[&[u8]] = &[b"CC", b"BCC"];
 
-/// Whether the properties, which begin with the property flags, have a reply-to.
-pub fn has_reply_to(properties: &[u8]) -> bool {
-    short(properties).is_ok_and(|(_, flags)| flags & 1 << 9 != 0)
-}
-
 /// The message-id and the correlation-id in the properties, which begin with the property flags.
 ///
 /// ```text

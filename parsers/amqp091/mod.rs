@@ -30,7 +30,7 @@ pub use basic::{Ack, Cancel, Consume, ConsumerTag, Deliver, Get, GetOk, Publish,
 pub use blocked::{CONNECTION_BLOCKED, CONNECTION_UNBLOCKED, blocked_reason};
 pub use connection::{Close, ConnectionOpen, StartOk, Tune};
 pub use content_header::{
-    ContentHeader, content_header, copies, has_reply_to, headers, may_hide_copies, message_ids,
+    ContentHeader, content_header, copies, headers, may_hide_copies, message_ids,
 };
 pub use fault::{Fault, Malformed};
 pub use frame_header::{Channel, FRAME_END, FrameHeader, FrameType, frame_header};

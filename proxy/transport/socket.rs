@@ -152,6 +152,15 @@ pub(crate) struct TcpStatus {
     pub(crate) data_segments: u32,
     /// The time since the peer's last bytes arrived.
     pub(crate) since_data: Duration,
+    /// Roughly how long its host has left resent segments unanswered.
+    pub(crate) unanswered: Duration,
+}
+
+impl TcpStatus {
+    /// Whether the peer's host has all that was written. A system that reports only zeros cannot show that.
+    pub(crate) fn has_delivered(&self) -> bool {
+        self.received > 0 && self.unsent == 0 && self.segments_in_flight == 0
+    }
 }
 
 /// Which ends of a connection have a loopback address.

@@ -200,6 +200,11 @@ mod calls {
             received: u64_at(&info, TCPI_BYTES_RECEIVED),
             data_segments: u32_at(&info, TCPI_DATA_SEGS_IN),
             since_data: Duration::from_millis(u32_at(&info, TCPI_LAST_DATA_RECV).into()),
+            // The timeout doubles with each attempt, so it is about the sum of the earlier ones.
+            unanswered: match info[TCPI_RETRANSMITS] {
+                0 => Duration::ZERO,
+                _ => Duration::from_micros(u32_at(&info, TCPI_RTO).into()),
+            },
         }
     }
 
@@ -237,6 +242,8 @@ mod calls {
     }
 
     // The offsets of fields in `struct tcp_info` of linux/tcp.h. `TcpInfo` has those of Linux 4.6.
+    const TCPI_RETRANSMITS: usize = 2;
+    const TCPI_RTO: usize = 8;
     const TCPI_UNACKED: usize = 24;
     const TCPI_LAST_DATA_RECV: usize = 52;
     const TCPI_BYTES_ACKED: usize = 120;

@@ -4,7 +4,8 @@ use std::net::SocketAddr;
 
 use crate::support::mqtt::{Connect, Version};
 use crate::support::{
-    Conversation, FakeBroker, PROTOCOLS, Peer, Sidecar, expect_quiet, field, program, wait_for,
+    Conversation, FakeBroker, PROTOCOLS, Peer, Sidecar, expect_quiet, field, pass, program,
+    wait_for,
 };
 
 #[test]
@@ -147,6 +148,31 @@ fn tcp_keepalive_probes_clients_with_and_without_heartbeats() {
         });
         assert!(time <= 10 * 60 * 100, "{time}");
     }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn without_that_flag_and_without_heartbeats_a_worker_is_probed_but_a_device_is_not() {
+    let conversation = Conversation::start(&[]);
+    let connect = b"\x10\x0D\0\x04MQTT\x04\x02\0\0\0\x01d";
+    let mut device = conversation.connect();
+    device.send(connect);
+    let mut broker = conversation.broker.accept();
+    broker.expect(connect, "a CONNECT with a Keep Alive of 0");
+    pass(
+        &mut broker,
+        &mut device,
+        &Version::V311.connack(),
+        "CONNACK",
+    );
+    // Its last segment acknowledges all, so that no other timer hides that of the probes.
+    pass(&mut device, &mut broker, b"\xC0\0", "a PINGREQ");
+
+    let (worker, _broker) = conversation.greeted("amqp10");
+    wait_for("the keepalive timer", || {
+        time_to_probe(&conversation.sidecar, &worker)
+    });
+    assert_eq!(time_to_probe(&conversation.sidecar, &device), None);
 }
 
 #[test]

@@ -29,6 +29,49 @@ fn a_shutdown_accepts_no_clients_and_waits_for_a_packet_in_flight() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
+fn a_shutdown_does_not_wait_for_clients_that_do_not_read() {
+    let mut conversation = Conversation::start(&["--linger", "1h"]);
+    let mut clients = Vec::new();
+    let mut brokers = ["mqtt", "amqp091", "amqp10"].map(|protocol| {
+        let (client, broker) = conversation.greeted(protocol);
+        clients.push(client);
+        broker
+    });
+    let unread = sized_publish(Version::V5, 0, "t", 100);
+    brokers[0].send(&unread);
+    wait_for("the delivery", || clients[0].socket().peek(&mut [0]).ok());
+
+    begin_shutdown(&conversation);
+    for mut broker in brokers {
+        broker.end();
+        broker.read_to_the_end();
+    }
+    assert_eq!(conversation.sidecar.wait().code(), Some(0));
+    clients[0].expect(&unread, "the delivery");
+    clients[0].expect_eof("the end of the stream");
+}
+
+/// After a failed write, a library drops the deliveries that it has not handled.
+#[test]
+#[cfg(target_os = "linux")]
+fn a_shutdown_waits_for_a_subscriber_with_a_backlog_and_names_it() {
+    let mut conversation = Conversation::start(&["--linger", "1h"]);
+    let (mut client, mut broker) = conversation.client(Version::V5, "slow");
+    let backlog = sized_publish(Version::V5, 1, "t", 100).repeat(3);
+    pass(&mut broker, &mut client, &backlog, "the backlog");
+    pass(&mut client, &mut broker, b"\x40\x02\0\x01", "a PUBACK");
+    begin_shutdown(&conversation);
+    broker.expect_gone("the end without DISCONNECT");
+    drop(broker);
+
+    let line = conversation.sidecar.nth_line("shutdown delayed", 1);
+    let named = ["client", "waited_for"].map(|name| field(&line, name));
+    assert_eq!(named, ["slow", "client"]);
+    assert_eq!(conversation.sidecar.wait().code(), Some(0));
+}
+
+#[test]
 fn a_second_signal_cuts_all_connections_and_changes_the_exit_code() {
     let (mut conversation, mut client, _broker, _) = shutdown_within_a_packet();
     conversation.sidecar.signal("TERM");

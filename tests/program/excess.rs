@@ -189,7 +189,7 @@ fn a_returned_message_has_the_text_and_is_not_forwarded_without_its_body() {
     let (node, reload) = with_file("--rate 1msg/1h\n--on-excess refuse", &[]);
     let (mut client, mut broker) = node.greeted("amqp091");
     open_plain_channel(&mut client, &mut broker);
-    let message = amqp091::Message::on(2, 10);
+    let message = amqp091::Message::on(2, 10).mandatory();
     pass(&mut client, &mut broker, &message.published(), "the burst");
     client.send(message.published());
     let text = "Rate exceeded: limit 1msg/1h, set by --rate 1msg/1h";

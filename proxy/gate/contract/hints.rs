@@ -59,10 +59,8 @@ pub enum Remedy {
 /// Why the sender of a refused message may believe that it has arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MissedAnswer {
-    /// The answer is a basic.return, which most libraries pass only to a handler.
-    Returned,
-    /// There is no basic.return, because the library would raise it in place of sending a later message.
-    Omitted,
+    /// Its channel has no confirms. It gets no answer, or a basic.return, which most libraries pass only to a handler.
+    Unconfirmed,
     /// The answer is a basic.nack, and the library passes that only to a handler.
     Nacked,
     /// The message was sent settled, so there is no answer.
@@ -137,11 +135,8 @@ impl MissedAnswer {
     /// The advice for the log. `selector` matches the sender.
     pub fn hint(self, selector: &str) -> String {
         let cure = match self {
-            Self::Returned => {
-                "without confirms, most applications miss the returned message, so turn on confirms"
-            }
-            Self::Omitted => {
-                "the message is not returned, because this library would then fail a later one, so turn on confirms"
+            Self::Unconfirmed => {
+                "without confirms, most applications do not learn of a refusal, so turn on confirms"
             }
             Self::Nacked => {
                 "its library ignores a nack, so let it wait for confirms with a handler"

@@ -45,6 +45,8 @@ pub struct GateInfo<'a> {
     pub advertised: Option<u64>,
     /// Whether the peers have agreed on heartbeats in either direction.
     pub has_heartbeats: bool,
+    /// Whether the protocol has jobs, which a client keeps from other workers for as long as its connection lasts.
+    pub may_hold_jobs: bool,
     /// The silence of the client after which every broker has given it up; none if the broker waits for ever.
     pub broker_patience: Option<Duration>,
     /// The side that has sent the protocol's close, and its reason.
@@ -69,6 +71,7 @@ impl GateInfo<'_> {
         library: None,
         advertised: None,
         has_heartbeats: false,
+        may_hold_jobs: false,
         broker_patience: None,
         closed_by: None,
         exceeded: None,

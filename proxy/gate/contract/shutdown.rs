@@ -43,7 +43,9 @@ pub enum JobScope {
 pub struct ConsumerStatus {
     /// Whether the client is known to hold a delivery that it has not acknowledged.
     pub has_open_jobs: bool,
-    /// Whether it has ever got such deliveries, or has asked for some.
+    /// Whether it holds such a delivery of MQTT, which is no job.
+    pub has_open_deliveries: bool,
+    /// Whether it has ever got jobs, or has asked for some.
     pub has_had_jobs: bool,
     /// Whether the client holds or expects jobs from a queue that is not known to end with the connection.
     pub is_worker: bool,
@@ -57,6 +59,13 @@ pub struct ConsumerStatus {
     pub may_return_jobs: bool,
     /// Whether the broker is known to stop its deliveries without an answer.
     pub stops_in_silence: bool,
+}
+
+impl ConsumerStatus {
+    /// Whether the client has yet to handle deliveries that may be lost with its connection.
+    pub fn holds_last_copies(&self) -> bool {
+        self.has_open_deliveries || self.has_open_jobs && !self.is_worker
+    }
 }
 
 /// The lasting queue of each consumer. A channel that polls is in both lists.

@@ -1,7 +1,5 @@
 //! The AMQP libraries that need special treatment, by the product and the version that they announce.
 
-use parsers::amqp091::{has_reply_to, headers};
-
 use crate::text::cut;
 
 /// The product and the version in a client's properties.
@@ -16,9 +14,6 @@ pub(crate) struct Library {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct LibraryQuirks {
     pub(crate) nack_handling: NackHandling,
-    /// Whether it raises a basic.return in a later publish, and does not send that message, unless the application listens
-    /// for returns.
-    pub(crate) raises_returns: bool,
     /// Whether each publish waits for its confirm, as in aiormq, below aio-pika and FastStream.
     pub(crate) awaits_confirms: bool,
     /// Whether it reports a commit that fails with `amqp:transaction:rollback` as "in doubt", and one that fails with
@@ -71,17 +66,10 @@ impl LibraryQuirks {
         };
         Self {
             nack_handling,
-            raises_returns: matches!(product, "py-amqp" | "AMQPStorm"),
             awaits_confirms: product == "aiormq",
             doubts_rollbacks: product.split(' ').next() == Some("QpidJMS"),
         }
     }
-}
-
-/// Whether the sender of a message with these properties waits for a reply, and reads a return while it does. Celery
-/// gives each task a reply-to.
-pub(crate) fn awaits_reply(properties: &[u8]) -> bool {
-    has_reply_to(properties) && headers(properties).is_none_or(|it| it.longstr(b"task").is_none())
 }
 
 /// The three numbers of a version. One that is missing or has a suffix, as in `5.4.2rc1`, counts as 0.

@@ -30,6 +30,7 @@ pub(crate) trait EndHandler {
     type Fault;
 
     const READS_BROKER_TO_THE_END: bool = false;
+    const HAS_JOBS: bool = true;
 
     /// Handles a frame that is not allowed: the connection is then closed, or forwarded unread.
     fn malformed(&mut self, from: Side, fault: Self::Fault);

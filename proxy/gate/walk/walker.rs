@@ -100,6 +100,7 @@ impl<P: FrameHandler> Gate for P {
             is_accepted: guard.phase() == Phase::Accepted && is_open,
             advertised: self.advertised(),
             has_heartbeats: to_client.is_some() || to_broker.is_some(),
+            may_hold_jobs: P::HAS_JOBS,
             broker_patience: to_broker.map(|period| period * P::PATIENCE),
             is_done_with_client: self.is_done_with_client(),
             may_be_closed_for_size: self.may_be_closed_for_size(),

@@ -179,7 +179,7 @@ impl Request<'_> {
 
         // Owners share the second bucket when the table is full.
         let keys = [key(Some(owner)), key(None)];
-        let bucket = usage.buckets.get(quota, keys, usage.now());
+        let bucket = usage.buckets.get(quota, mode, keys, usage.now());
         Rate::new(quota, bucket, usage.debtor(quota, owner, names), usage)
     }
 

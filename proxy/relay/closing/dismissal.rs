@@ -21,7 +21,7 @@ use crate::transport::TcpStatus;
 /// What a client has done since its connection began to end.
 #[derive(Debug)]
 pub(super) struct Dismissal {
-    began: Instant,
+    pub(super) began: Instant,
     /// None while it has sent nothing.
     last_input: Option<Instant>,
     losses: Option<LossTimes>,
@@ -136,7 +136,7 @@ impl Dismissal {
             self.last_progress = now;
         }
 
-        let has_arrived = output.is_written && socket.unsent == 0 && socket.segments_in_flight == 0;
+        let has_arrived = output.is_written && socket.has_delivered();
         match self.due_at(cause, socket.round_trip, now) {
             Some(due) if now < due => DismissalStep::LookAt(due),
             Some(_) if has_arrived || self.is_stuck(cause, socket) => DismissalStep::Reset,

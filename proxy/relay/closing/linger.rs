@@ -13,7 +13,7 @@
 //! the client   quiet --it sends--> sending --a message is lost--> losing --it has its last output--> ResetClient
 //! ```
 //!
-//! The three run side by side. `dismissal` has the times for the client.
+//! The three run side by side. `dismissal` has the times for the client, and `release` ends the time early in a shutdown.
 //!
 //! Before its reset, the broker has `--linger` to read the last bytes of a client that has published or acknowledged
 //! anything, if sizegate has ended that connection or delayed its last messages. The client's exclusive queues can stay
@@ -26,6 +26,7 @@ use gate::{Gate, PerSide, Side};
 use tokio::time::Instant;
 
 use super::dismissal::{Dismissal, DismissalStep, EndCause, LastOutput};
+use super::release::LastClient;
 use super::{Closing, StreamState};
 use crate::transport::TcpStatus;
 
@@ -34,6 +35,8 @@ use crate::transport::TcpStatus;
 pub(super) struct Linger {
     /// When `--linger` is over; none while it is paused.
     expiry: Option<Instant>,
+    /// When a shutdown next asks whether its wait for the client is over; none for each turn.
+    release: Option<Instant>,
     broker: BrokerEnd,
     client: ClientEnd,
 }
@@ -128,6 +131,7 @@ impl Linger {
     pub(super) fn new(now: Instant) -> Box<Self> {
         Box::new(Self {
             expiry: None,
+            release: None,
             broker: BrokerEnd::default(),
             client: ClientEnd {
                 last_turn: None,
@@ -140,7 +144,11 @@ impl Linger {
     }
 
     pub(super) fn look(&mut self, look: &Look<'_>) -> LingerStep {
-        for due in [&mut self.broker.next_look, &mut self.client.next_look] {
+        for due in [
+            &mut self.broker.next_look,
+            &mut self.client.next_look,
+            &mut self.release,
+        ] {
             due.take_if(|due| *due <= look.now);
         }
 
@@ -157,7 +165,8 @@ impl Linger {
         if grace_end.is_some_and(|end| end <= look.now) {
             return LingerStep::ResetBroker;
         }
-        if self.is_due(look.now) {
+        self.release = self.release.or_else(|| self.client.release_at(look));
+        if self.is_due(look.now) || self.release.is_some_and(|time| time <= look.now) {
             return LingerStep::Expired;
         }
 
@@ -169,6 +178,7 @@ impl Linger {
         let times = [
             self.expiry,
             grace_end,
+            self.release,
             self.broker.next_look,
             self.client.next_look,
         ];
@@ -271,6 +281,27 @@ impl ClientEnd {
         }
 
         self.dismiss_if_due(cause, look)
+    }
+
+    /// When a shutdown may stop waiting for the client; none while it waits for anything else.
+    fn release_at(&self, look: &Look<'_>) -> Option<Instant> {
+        let closing = look.closing;
+        let is_last = closing.is_whole() && closing.is_exhausted(Side::Broker);
+        if !(closing.is_draining() && closing.is_lingering() && is_last) {
+            return None;
+        }
+
+        let is_refused = matches!(
+            closing.cause(look.turn, look.gate),
+            EndCause::Refusal | EndCause::RefusalOfLateReader
+        );
+        let client = LastClient {
+            socket: look.sockets.status(Side::Client),
+            has_output: closing.has_client_output,
+            is_behind: closing.has_client_backlog || is_refused,
+            began: self.dismissal.began,
+        };
+        client.release_at(look.turn.linger, look.now)
     }
 
     /// Records what the client has sent in this turn, and returns whether it has sent anything.

@@ -5,13 +5,15 @@
 //! which can destroy the last output. What the peers are sent is left to the gate.
 //!
 //! A sender takes discarded input for a success, so a peer that loses messages is stopped sooner. An AMQP broker is no
-//! longer read, and the client is reset. `linger` has the times for that.
+//! longer read, and the client is reset. `linger` has the times for that. A shutdown waits only as long as
+//! that can save something, which `release` decides.
 //!
 //! The pump and the forwarders report [events](ClosingEvent), and the pump returns when [`Closing::is_over`]. `steps` reports
 //! the events that need a look at the whole connection, and carries out what the machine decides.
 
 mod dismissal;
 mod linger;
+mod release;
 pub(super) mod steps;
 
 use gate::{Ceiling, Ending, Gate, PerSide, Phase, Reason, ShutdownCommand, Side};
@@ -40,6 +42,10 @@ pub(super) struct Closing {
     is_broker_stopped: bool,
     /// Whether sizegate has reset the client, so that it loses no further messages.
     is_client_dismissed: bool,
+    /// Whether [`ClosingEvent::OutputArrived`] has come.
+    has_client_output: bool,
+    /// Whether the drain has found the client with deliveries that nobody else gets.
+    has_client_backlog: bool,
     /// None until the first look.
     linger: Option<Box<Linger>>,
 }
@@ -123,6 +129,8 @@ pub(super) enum ClosingEvent {
     StreamEnded(Side, Ending),
     /// The last output of a side's stream has been sent.
     Flushed(Side),
+    /// The client's host has all of its output, and only the end of the stream follows.
+    OutputArrived,
     /// This many bytes of a side were dropped after its stream had ended.
     Discarded(Side, usize),
     /// The broker has lost too many bytes: see [`Closing::has_lost_too_much`].
@@ -145,7 +153,7 @@ pub(super) enum ClosingEvent {
     DrainTimedOut,
     /// Bytes of a side have moved towards their receiver since the last check.
     Moved(Side),
-    /// `--linger` has passed without progress.
+    /// `--linger` has passed without progress, or a shutdown has nothing to gain from it.
     LingerExpired,
     /// Both sockets have been reset for lack of memory.
     Evicted,
@@ -187,6 +195,7 @@ impl Closing {
                 assert_eq!(self.stream(side), StreamState::Flushing);
                 self.sides.of_mut(side).stream = StreamState::Sent;
             }
+            ClosingEvent::OutputArrived => self.has_client_output = true,
             ClosingEvent::Discarded(side, len) => self.discarded(side, len),
             ClosingEvent::DeliveriesLost => self.deliveries_lost(gate),
             ClosingEvent::ClientDismissed => {
@@ -207,6 +216,7 @@ impl Closing {
                 }
             }
             ClosingEvent::DrainReached => {
+                self.has_client_backlog = gate.consumer_status().holds_last_copies();
                 gate.shut_down(ShutdownCommand::Drain);
                 self.advance_to(ClosingStage::FinishingFrames);
             }
@@ -408,6 +418,11 @@ impl Closing {
             && (end.is_exhausted || self.stream(from.other()) == StreamState::Sent)
     }
 
+    /// Whether [`ClosingEvent::OutputArrived`] could still be news.
+    pub(super) fn awaits_arrival(&self) -> bool {
+        !self.has_client_output && !self.has_left(Side::Client)
+    }
+
     /// Whether all output has been sent.
     pub(super) fn is_whole(&self) -> bool {
         [Side::Client, Side::Broker].map(|side| self.stream(side)) == [StreamState::Sent; 2]
@@ -494,7 +509,8 @@ impl Closing {
     /// Ends a stream that has no receiver, or waits for an answer that cannot come.
     fn end_useless_streams(&mut self) {
         let PerSide { client, broker } = &self.sides;
-        let waits_in_vain = client.stream == StreamState::Parting && broker.is_exhausted;
+        let awaits_answer = client.stream == StreamState::Parting || self.is_draining;
+        let waits_in_vain = awaits_answer && broker.is_exhausted;
         if broker.presence == PeerState::Unreachable || waits_in_vain {
             self.end_stream(Side::Client);
         } else if client.presence == PeerState::Unreachable

@@ -8,7 +8,7 @@ use std::task::Context;
 use gate::{Meter, PerSide, Phase, Reason, Recorder, RelayEvent, Side};
 use tokio::time::Instant;
 
-use super::{ClosingEvent, LingerStep, StreamState, TurnFacts};
+use super::{ClosingEvent, LingerStep, SocketView, StreamState, TurnFacts};
 use crate::relay::admission::Obstacle;
 use crate::relay::forwarder::Forwarder;
 use crate::relay::pump::directions::SIDES;
@@ -37,7 +37,7 @@ fn advance_end<S: Socket>(
 ) -> bool {
     for from in SIDES {
         if parts.closing.shuts(from) && !parts.closing.is_over() {
-            parts.directions.shut(cx, from.other());
+            shut(cx, parts, from.other());
         }
     }
 
@@ -51,7 +51,7 @@ fn advance_end<S: Socket>(
             .iter()
             .all(|forwarder| forwarder.is_between_steps())
             && parts.gate.info().is_done_with_client
-            && parts.directions.shut(cx, Side::Client)
+            && shut(cx, parts, Side::Client)
         {
             return true;
         }
@@ -80,6 +80,15 @@ fn advance_end<S: Socket>(
         parts.end_without_broker(parts.closing.ending());
     }
     needs_no_broker
+}
+
+/// Ends the stream to a side that has been sent all its output; returns whether this call has ended it.
+fn shut<S: Socket>(cx: &mut Context<'_>, parts: &mut ConnectionParts<S>, to: Side) -> bool {
+    let is_news = to == Side::Client && parts.closing.awaits_arrival();
+    if is_news && parts.directions.status(to).has_delivered() {
+        parts.handle(ClosingEvent::OutputArrived);
+    }
+    parts.directions.shut(cx, to)
 }
 
 /// Shuts down each stream before its socket is closed, unless closing sends the same FIN.

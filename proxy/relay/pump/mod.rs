@@ -160,6 +160,7 @@ impl<S: Socket> Pump<S> {
     /// Records the end of the connection.
     #[expect(clippy::boxed_local, reason = "unboxing would copy the whole pump")]
     pub(super) fn close(mut self: Box<Self>) {
+        self.shutdown.report_wait(&mut self.parts);
         steps::record_end(&mut self.parts, self.login.obstacle());
     }
 

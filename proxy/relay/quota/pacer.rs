@@ -274,6 +274,13 @@ impl Pacer {
         } else if let Some(rule) = self.lag_at_close.take() {
             self.events.report(Restraint::Ended(None), rule);
         }
+
+        // In a shutdown, it is sizegate that releases the backlogs.
+        if ending.side == Some(Side::Client) {
+            for rule in self.rates.leave() {
+                self.events.report(Restraint::Evaded, rule);
+            }
+        }
     }
 
     /// Ends the delays that the state of the connection no longer allows. Call this when both directions wait. Returns

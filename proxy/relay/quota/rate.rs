@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use policy::{Quota, QuotaKind, RuleLabel};
 
-use crate::services::quotas::{Bucket, Debt, Debtor, Nanos, QuotaUsage};
+use crate::services::quotas::{Bucket, Debt, Debtor, Nanos, OpenDebt, QuotaUsage};
 
 /// A rate that applies to a client.
 #[derive(Debug)]
@@ -116,6 +116,13 @@ impl Rate {
     /// Charges the backlog of a connection that ends, or is replaced.
     pub(super) fn charge_backlog(&mut self, now: Nanos, amount: u64) {
         self.overdraw(now, amount);
+    }
+
+    /// Records the end of the connection. Returns whether its client is one of many that leave a backlog, and never
+    /// return with their debt.
+    pub(super) fn leave(&self, now: Nanos) -> bool {
+        let debt = self.debt.open(now).filter(|_| !self.has_used_free_cancel);
+        debt.is_some_and(|OpenDebt(time)| self.bucket.add_fresh_debt(now, time.as_nanos() as Nanos))
     }
 
     /// Whether a cancel may release the backlog.

@@ -132,6 +132,13 @@ impl Rates {
         self.rates.iter().any(|rate| rate.kind == QuotaKind::Bytes)
     }
 
+    /// Records the end of the connection, and returns the rules that its client has helped to evade.
+    pub(super) fn leave(&self) -> impl Iterator<Item = RuleLabel> {
+        let now = self.now();
+        let evaded = self.rates.iter().filter(move |rate| rate.leave(now));
+        evaded.map(|rate| rate.rule.clone())
+    }
+
     /// Lets waiting messages pass at once. Returns whether more of them do than before.
     pub(super) fn allow_overdraft(&mut self, overdraft: Overdraft) -> bool {
         let mut rates = self.rates.iter();
@@ -362,7 +369,9 @@ mod tests {
         };
         for (messages, credit) in [(1, 1_000), (2, 400)] {
             let usage = std::sync::Arc::new(QuotaUsage::default());
-            let bucket = usage.buckets.get(&quota, [0; 2], 0);
+            let bucket = usage
+                .buckets
+                .get(&quota, policy::OnExcess::Delay, [0; 2], 0);
             let rate = Rate::new(&quota, bucket, Debtor(0), &usage);
             let mut rates = Rates::new(vec![rate], Mode::Enforce, usage.start);
             rates.charge(messages, 600);

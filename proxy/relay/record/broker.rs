@@ -8,6 +8,7 @@ use tracing::warn;
 
 use super::largest_sent::LargestSent;
 use crate::services::Services;
+use crate::services::brokers::Attendance;
 use crate::services::names::ConnectionFields;
 use crate::services::telemetry::Incident;
 use crate::services::traffic::Note;
@@ -35,7 +36,7 @@ enum BrokerAnswer {
     Unknown,
     Awaited(Arc<BrokerLeg>),
     /// By the broker with this address.
-    Accepted(Arc<str>),
+    Accepted(Attendance),
     Missing,
 }
 
@@ -47,7 +48,7 @@ impl BrokerEvidence {
     /// The address of the broker, once it has accepted the client.
     pub(super) fn address(&self) -> Option<&Arc<str>> {
         match &self.answer {
-            BrokerAnswer::Accepted(broker) => Some(broker),
+            BrokerAnswer::Accepted(attendance) => Some(attendance.broker()),
             _ => None,
         }
     }
@@ -98,16 +99,17 @@ impl BrokerEvidence {
             && let (BrokerAnswer::Awaited(leg), Some(protocol)) = (&self.answer, fields.protocol)
         {
             let brokers = &services.brokers;
-            let broker = brokers.accepted(&leg.broker, protocol);
+            let attendance = brokers.accepted(&leg.broker, protocol);
+            let broker = attendance.broker();
             // Each open of AMQP 1.0 names the product, which changes if the operator replaces the broker.
             if login.has_met_rabbitmq || protocol == "amqp10" {
-                brokers.set_rabbitmq(&broker, login.has_met_rabbitmq);
+                brokers.set_rabbitmq(broker, login.has_met_rabbitmq);
                 check_trust(leg, login, services);
             }
             if let Some(login) = login.remote_guest {
-                brokers.accepted_remote_guest(&broker, login);
+                brokers.accepted_remote_guest(broker, login);
             }
-            self.answer = BrokerAnswer::Accepted(broker);
+            self.answer = BrokerAnswer::Accepted(attendance);
         }
 
         if let LoginOutcome::Refused(why) = login.outcome {

@@ -12,6 +12,7 @@ mod tracer;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use gate::{
     BrokerView, Ceiling, ControlExcess, Ending, Gate, GateEvent, Hints, LimitSign, LoginOutcome,
@@ -348,6 +349,11 @@ impl ConnectionRecord {
         {
             self.broker.probe_after_abort(&message, services, fields);
         }
+    }
+
+    /// Logs that a shutdown has waited for this connection.
+    pub(super) fn delayed_shutdown(&self, waited_for: &str, waited: Duration, gate: &dyn Gate) {
+        telemetry::delayed_shutdown(&self.details.fields(Some(gate)), waited_for, waited);
     }
 
     /// Records that the broker has closed the connection. Even without an answer, that shows that it is not frozen.

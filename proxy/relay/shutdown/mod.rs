@@ -5,15 +5,17 @@
 
 mod drain;
 mod pauses;
+mod waits;
 
 use std::task::Context;
 use std::time::Duration;
 
-use gate::{ShutdownCommand, Side};
+use gate::{ConsumerStatus, ShutdownCommand, Side};
 use tokio::time::Instant;
 
 use self::drain::{Drain, DrainStep, Situation, result_wait};
 use self::pauses::Pauses;
+use self::waits::{Awaited, Waits};
 use super::closing::ClosingEvent;
 use super::pump::parts::ConnectionParts;
 use super::pump::timers::Deadline;
@@ -22,16 +24,23 @@ use crate::transport::Socket;
 
 pub(super) struct Shutdown {
     drain: Drain,
-    pauses: Pauses,
+    /// None before the shutdown.
+    history: Option<Box<History>>,
     barrier: BarrierMember,
     enrolment: Enrolment,
+}
+
+/// What the turns of a drain have shown.
+struct History {
+    pauses: Pauses,
+    waits: Waits,
 }
 
 impl Shutdown {
     pub(super) fn new(lifecycle: &Lifecycle, connection: u64) -> Self {
         Self {
             drain: Drain::Idle,
-            pauses: Pauses::default(),
+            history: None,
             barrier: lifecycle.job_barrier().join(),
             enrolment: lifecycle.enrol(connection),
         }
@@ -47,6 +56,10 @@ impl Shutdown {
             return;
         }
         let lifecycle = &parts.shared.services.lifecycle;
+        self.history = Some(Box::new(History {
+            pauses: Pauses::default(),
+            waits: Waits::new(lifecycle.last_end()),
+        }));
         self.drain = Drain::begin(parts.shared.flags.drain_jobs);
         if self.drain == Drain::WatchesForJobs {
             self.barrier
@@ -89,7 +102,9 @@ impl Shutdown {
             }
             DrainStep::AwaitResult { latest, scope } => {
                 parts.gate.shut_down(ShutdownCommand::SkipJobs(scope));
-                self.pauses.forget();
+                if let Some(history) = &mut self.history {
+                    history.pauses.forget();
+                }
 
                 let client = parts.directions.socket(Side::Client);
                 let round_trip = client.map_or(Duration::ZERO, |socket| socket.status().round_trip);
@@ -107,9 +122,38 @@ impl Shutdown {
         true
     }
 
+    /// Logs the wait for this connection, if it is among the last ones of a long shutdown.
+    pub(super) fn report_wait<S: Socket>(&self, parts: &mut ConnectionParts<S>) {
+        let Some(history) = &self.history else {
+            return;
+        };
+        let lifecycle = &parts.shared.services.lifecycle;
+        let now = Instant::now();
+        let (awaited, longest) = history.waits.longest(now);
+        if longest >= NOTABLE_WAIT && lifecycle.connections.len() <= MAX_NAMED {
+            let waited = now - lifecycle.last_end();
+            (parts.record).delayed_shutdown(awaited.as_str(), waited, &*parts.gate);
+        }
+    }
+
+    fn awaited<S: Socket>(&self, parts: &ConnectionParts<S>, consumers: ConsumerStatus) -> Awaited {
+        let [from_client, from_broker] = parts.directions.both();
+        let is_uploading = !from_client.is_quiet()
+            || consumers.is_within_message
+            || parts.closing.needs_looks() && parts.directions.unsent_to_broker(&parts.closing) > 0;
+        match parts.closing.needs_looks() && !self.holds_close() {
+            true => Awaited::by(&parts.closing, is_uploading, from_broker.has_output()),
+            false if is_uploading => Awaited::Upload,
+            false => Awaited::Jobs,
+        }
+    }
+
     fn next_step<S: Socket>(&mut self, parts: &mut ConnectionParts<S>) -> Option<DrainStep> {
         let (consumers, now) = (parts.gate.consumer_status(), Instant::now());
-        self.pauses.record(consumers.has_open_jobs, now);
+        let awaited = self.awaited(parts, consumers);
+        let history = self.history.as_mut()?;
+        history.pauses.record(consumers.has_open_jobs, now);
+        history.waits.record(awaited, now);
         if self.drain == Drain::Idle {
             return None;
         }
@@ -126,7 +170,7 @@ impl Shutdown {
             consumers,
             is_uploading: !from_client.is_quiet() || consumers.is_within_message,
             sends_results,
-            next_job_by: self.pauses.next_job_by(),
+            next_job_by: history.pauses.next_job_by(),
         };
         self.drain.next(&situation, || from_client.has_backlog())
     }
@@ -137,3 +181,8 @@ fn end<S: Socket>(parts: &mut ConnectionParts<S>, abort_at: Instant) {
     parts.timers.set(Deadline::DrainTimedOut, Some(abort_at));
     parts.handle(ClosingEvent::DrainReached);
 }
+
+/// The retries of most libraries hide a shorter outage.
+const NOTABLE_WAIT: Duration = Duration::from_millis(250);
+/// The last connections decide how long a shutdown takes.
+const MAX_NAMED: usize = 10;

@@ -14,7 +14,6 @@ use super::handshake::Handshake;
 use super::takeover::Takeover;
 use crate::relay::admission::{Admission, Consequence, Obstacle};
 use crate::relay::closing::ClosingEvent;
-use crate::relay::pump::directions::SIDES;
 use crate::relay::pump::parts::ConnectionParts;
 use crate::relay::pump::timers::Deadline;
 use crate::transport::{Socket, SocketOption};
@@ -111,8 +110,10 @@ impl Login {
             self.handshake = None;
             // Without heartbeats, nothing else would show that a peer has vanished.
             if !info.has_heartbeats {
-                for side in SIDES {
-                    parts.directions.set(side, SocketOption::KeepAlive);
+                parts.directions.set(Side::Broker, SocketOption::KeepAlive);
+                // A device may switch off its radio for hours, and a probe would then end its connection.
+                if info.may_hold_jobs {
+                    parts.directions.set(Side::Client, SocketOption::KeepAlive);
                 }
             }
             return;

@@ -26,7 +26,7 @@ pub(crate) struct BrokerStates {
     /// 0 while any broker is unreachable.
     gauge: IntGauge,
     /// The brokers and protocols with which a client has been accepted since the start; at most [`MAX_SERVED`].
-    served: Mutex<BTreeSet<(Arc<str>, &'static str)>>,
+    served: Mutex<BTreeSet<(Attendance, &'static str)>>,
     /// The listeners that refuse connections, each with the reason.
     closed_ports: Mutex<BTreeMap<SocketAddr, String>>,
     /// Only for the brokers whose listeners can close.
@@ -57,6 +57,20 @@ pub(crate) struct BrokerState {
     /// When a client last failed in a way that no probe can test; none if the broker has accepted a client since.
     untestable_failure: Option<Instant>,
     latest_outage: Option<Outage>,
+}
+
+/// The address of a broker, as each of its accepted clients holds it until its connection ends.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[expect(
+    clippy::redundant_allocation,
+    reason = "the outer count is that of the clients"
+)]
+pub(crate) struct Attendance(Arc<Arc<str>>);
+
+impl Attendance {
+    pub(crate) fn broker(&self) -> &Arc<str> {
+        &self.0
+    }
 }
 
 /// A time in which a broker was known to be unreachable.
@@ -99,8 +113,8 @@ impl BrokerStates {
         self.limits().shared_with(classes, &self.cuts)
     }
 
-    /// Records that a broker has accepted a client. Returns a copy of its name that all its clients share.
-    pub(crate) fn accepted(&self, broker: &str, protocol: &'static str) -> Arc<str> {
+    /// Records that a broker has accepted a client.
+    pub(crate) fn accepted(&self, broker: &str, protocol: &'static str) -> Attendance {
         self.silence.end();
         let mut states = lock(&self.states);
         let state = states.get_mut(broker);
@@ -111,16 +125,26 @@ impl BrokerStates {
         let mut served = lock(&self.served);
         if let Some((name, _)) = served
             .iter()
-            .find(|it| (&*it.0, it.1) == (broker, protocol))
+            .find(|it| (&**it.0.broker(), it.1) == (broker, protocol))
         {
-            return Arc::clone(name);
+            return name.clone();
         }
-        let name = Arc::from(broker);
-        served.insert((Arc::clone(&name), protocol));
+        let name = Attendance(Arc::new(broker.into()));
+        served.insert((name.clone(), protocol));
         if served.len() > MAX_SERVED {
             served.pop_first();
         }
         name
+    }
+
+    /// When a client last showed that the broker is there. One that is still connected shows that now.
+    pub(crate) fn last_seen(&self, broker: &str) -> Option<Instant> {
+        let is_held =
+            |(it, _): &(Attendance, _)| **it.broker() == *broker && Arc::strong_count(&it.0) > 1;
+        if lock(&self.served).iter().any(is_held) {
+            return Some(Instant::now());
+        }
+        lock(&self.states).get(broker)?.last_reached
     }
 
     pub(crate) fn set_rabbitmq(&self, broker: &str, is_rabbitmq: bool) {
@@ -157,7 +181,9 @@ impl BrokerStates {
     /// The protocols in which a broker has accepted a client since the start.
     pub(crate) fn served(&self, broker: &str) -> Vec<&'static str> {
         let served = lock(&self.served);
-        let protocols = served.iter().filter(|(known, _)| **known == *broker);
+        let protocols = served
+            .iter()
+            .filter(|(known, _)| **known.broker() == *broker);
         protocols.map(|&(_, protocol)| protocol).collect()
     }
 

@@ -11,6 +11,6 @@ mod silence;
 mod tests;
 
 pub(crate) use cuts::RepeatedCut;
-pub(crate) use health::{BrokerState, BrokerStates, Outage};
+pub(crate) use health::{Attendance, BrokerState, BrokerStates, Outage};
 pub(crate) use limits::{Conflict, protocol_of};
 pub(crate) use rule_use::RuleUse;

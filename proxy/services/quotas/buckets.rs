@@ -4,6 +4,9 @@
 //! that time by 100 ms, and the next one waits while it is more than 900 ms ahead. A message is charged after it
 //! has passed, so one that is larger than the burst passes too.
 //!
+//! The time of a refusing rate may also lie up to a minute in the past, so that its unused allowance is saved. A pause of
+//! the broker or of the network turns a steady stream into a batch, which would otherwise be refused as a flood.
+//!
 //! A slow rate and a large message can move that time by centuries, so all sums of times saturate.
 
 use std::collections::HashMap;
@@ -11,7 +14,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use policy::Quota;
+use policy::{OnExcess, Quota};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
@@ -34,7 +37,11 @@ pub(crate) struct Bucket {
     dry_full_at: AtomicU64,
     /// When the debts that the cancels of all its clients have caused would be paid, one after the other.
     cancels_paid_at: AtomicU64,
+    /// The same for the backlogs with which clients without a debt have left.
+    backlogs_paid_at: AtomicU64,
     period: Nanos,
+    /// How far `full_at` may lag behind.
+    max_saved: Nanos,
     /// The nanoseconds that a byte or a message costs.
     cost: f64,
     /// The connections that wait for credit, in the order in which they came.
@@ -42,14 +49,19 @@ pub(crate) struct Bucket {
 }
 
 impl Bucket {
-    fn new(quota: &Quota) -> Self {
+    fn new(quota: &Quota, mode: OnExcess, now: Nanos) -> Self {
         let period = Nanos::try_from(quota.period.as_nanos()).unwrap_or(Nanos::MAX);
         debug_assert!(quota.amount > 0, "an unlimited rule has no bucket");
         Self {
-            full_at: AtomicU64::new(0),
+            full_at: AtomicU64::new(now),
             dry_full_at: AtomicU64::new(0),
             cancels_paid_at: AtomicU64::new(0),
+            backlogs_paid_at: AtomicU64::new(0),
             period,
+            max_saved: match mode {
+                OnExcess::Delay => 0,
+                OnExcess::Refuse => MAX_SAVED,
+            },
             cost: period as f64 / quota.amount as f64,
             queue: Arc::new(Semaphore::new(1)),
         }
@@ -86,7 +98,16 @@ impl Bucket {
 
     #[inline]
     pub(crate) fn charge(&self, now: Nanos, amount: u64) {
-        postpone(&self.full_at, now, self.time(amount), Nanos::MAX);
+        let earliest = now.saturating_sub(self.max_saved);
+        postpone(&self.full_at, earliest, self.time(amount), Nanos::MAX);
+    }
+
+    /// Records the debt with which a client leaves that has come without one. Returns whether the earlier ones together
+    /// owe more than one client can, and so evade the rate.
+    pub(crate) fn add_fresh_debt(&self, now: Nanos, time: Nanos) -> bool {
+        let earlier = self.backlogs_paid_at.load(Relaxed);
+        postpone(&self.backlogs_paid_at, now, time, 2 * MAX_DEBT);
+        earlier > now.saturating_add(MAX_DEBT)
     }
 
     /// Records the debt for a backlog that a cancel has released. That delays no message.
@@ -146,8 +167,18 @@ impl Bucket {
 
     /// Whether a new bucket would allow more than this one.
     fn owes(&self, now: Nanos) -> bool {
-        let times = [&self.full_at, &self.dry_full_at, &self.cancels_paid_at];
+        let times = [
+            &self.full_at,
+            &self.dry_full_at,
+            &self.cancels_paid_at,
+            &self.backlogs_paid_at,
+        ];
         times.iter().any(|time| time.load(Relaxed) > now)
+    }
+
+    /// Whether it saves its allowance, and has been used lately.
+    fn saves(&self, now: Nanos) -> bool {
+        self.max_saved > 0 && self.full_at().saturating_add(SAVINGS_KEPT) > now
     }
 
     pub(crate) fn queue(&self) -> Arc<Semaphore> {
@@ -169,7 +200,7 @@ pub(super) fn postponed(time: Nanos, now: Nanos, cost: Nanos, most: Nanos) -> Na
     time + cost.min(now.saturating_add(most).saturating_sub(time))
 }
 
-/// All buckets that are in use or owe anything.
+/// All buckets that are in use, owe anything, or have saved for an owner that may return.
 #[derive(Debug, Default)]
 pub(crate) struct Buckets(Mutex<BucketTable>);
 
@@ -182,16 +213,28 @@ struct BucketTable {
 
 impl Buckets {
     /// The bucket with the key `own`. If the table is full, new owners share the one with the key `common`.
-    pub(crate) fn get(&self, quota: &Quota, [own, common]: [u64; 2], now: Nanos) -> Arc<Bucket> {
+    pub(crate) fn get(
+        &self,
+        quota: &Quota,
+        mode: OnExcess,
+        [own, common]: [u64; 2],
+        now: Nanos,
+    ) -> Arc<Bucket> {
         let mut table = lock(&self.0);
         if now >= table.next_sweep {
             table.next_sweep = now + SWEEP;
-            let is_needed = |it: &Arc<Bucket>| Arc::strong_count(it) > 1 || it.owes(now);
-            table.buckets.retain(|_, it| is_needed(it));
+            // Savings must not take the room of clients that are here.
+            let is_roomy = table.buckets.len() < MAX_BUCKETS - MAX_SAVERS;
+            let mut savers = 0..if is_roomy { MAX_SAVERS } else { 0 };
+            table.buckets.retain(|_, it| {
+                Arc::strong_count(it) > 1
+                    || it.owes(now)
+                    || it.saves(now) && savers.next().is_some()
+            });
         }
         let has_room = table.buckets.len() < MAX_BUCKETS || table.buckets.contains_key(&own);
         let entry = table.buckets.entry(if has_room { own } else { common });
-        Arc::clone(entry.or_insert_with(|| Arc::new(Bucket::new(quota))))
+        Arc::clone(entry.or_insert_with(|| Arc::new(Bucket::new(quota, mode, now))))
     }
 }
 
@@ -202,6 +245,11 @@ const MAX_CANCEL_DEBT: Nanos = 50 * SECOND;
 pub(crate) const LONGEST_DURATION: Duration = Duration::from_hours(365 * 24);
 /// About 20 MiB.
 const MAX_BUCKETS: usize = 100_000;
+/// The most buckets that are kept only for their savings.
+const MAX_SAVERS: usize = 20_000;
+const MAX_SAVED: Nanos = 60 * SECOND;
+/// An owner that returns after a longer time counts as new.
+const SAVINGS_KEPT: Nanos = 600 * SECOND;
 /// The time between two searches for unused buckets.
 const SWEEP: Nanos = SECOND;
 pub(super) const SECOND: Nanos = 1_000_000_000;
@@ -229,12 +277,16 @@ mod tests {
             (u64::MAX, year),
             (1, u64::MAX),
         ] {
-            let bucket = Bucket::new(&Quota {
-                kind: policy::QuotaKind::Bytes,
-                amount,
-                period: Duration::from_secs(seconds),
-                rule: "".into(),
-            });
+            let bucket = Bucket::new(
+                &Quota {
+                    kind: policy::QuotaKind::Bytes,
+                    amount,
+                    period: Duration::from_secs(seconds),
+                    rule: "".into(),
+                },
+                OnExcess::Delay,
+                0,
+            );
             for (now, bytes) in [(0, 1 << 20), (SECOND, u64::MAX), (year * SECOND, u64::MAX)] {
                 bucket.charge_dry(now, bytes);
                 let burst = bucket.burst_for(bucket.dry_backlog(now).saturating_mul(2));
@@ -255,12 +307,16 @@ mod tests {
 
     #[test]
     fn a_waived_message_stops_delaying_a_debtor() {
-        let bucket = Bucket::new(&Quota {
-            kind: policy::QuotaKind::Bytes,
-            amount: 1_000,
-            period: Duration::from_secs(1),
-            rule: "".into(),
-        });
+        let bucket = Bucket::new(
+            &Quota {
+                kind: policy::QuotaKind::Bytes,
+                amount: 1_000,
+                period: Duration::from_secs(1),
+                rule: "".into(),
+            },
+            OnExcess::Delay,
+            0,
+        );
         bucket.charge(0, 10_000_000);
         let mut debt = super::super::Debt::default();
         debt.add(5 * SECOND, &bucket, 0);
@@ -268,6 +324,23 @@ mod tests {
 
         bucket.waive(10_000_000);
         assert_eq!(debt.ready_at(&bucket) / SECOND, 124);
+    }
+
+    #[test]
+    fn savings_take_only_a_part_of_the_table() {
+        let quota = Quota {
+            kind: policy::QuotaKind::Messages,
+            amount: 2,
+            period: Duration::from_secs(1),
+            rule: "".into(),
+        };
+        for (owners, kept) in [(9, 9), (2 * MAX_SAVERS, MAX_SAVERS), (MAX_BUCKETS, 0)] {
+            let buckets = Buckets::default();
+            let get = |own: usize, now| buckets.get(&quota, OnExcess::Refuse, [own as u64, 0], now);
+            (1..=owners).for_each(|own| _ = get(own, 0));
+            get(usize::MAX, SWEEP);
+            assert_eq!(buckets.0.lock().unwrap().buckets.len(), kept + 1);
+        }
     }
 
     #[test]
@@ -279,7 +352,7 @@ mod tests {
             rule: "".into(),
         };
         let buckets = Buckets::default();
-        let get = |own: usize, now| buckets.get(&quota, [own as u64, 0], now);
+        let get = |own: usize, now| buckets.get(&quota, OnExcess::Delay, [own as u64, 0], now);
         (1..=MAX_BUCKETS + 2).for_each(|own| get(own, 0).charge(0, 1));
         assert_eq!([get(1, 0).credit(0), get(usize::MAX, 0).credit(0)], [1, 0]);
         get(usize::MAX, SWEEP);

@@ -7,7 +7,7 @@ use policy::{Identity, Mode, QuotaKind, RuleLabel};
 
 use super::MetricRegistry;
 use super::report::connection_line;
-use super::selector::narrow_selector_for;
+use super::selector::{narrow_selector_for, verified_selector_for};
 use crate::services::names::{ConnectionFields, bounded, without_signatures};
 use crate::services::quotas::OpenDebt;
 use crate::services::traffic::{ProblemKind, ProblemReport, Traffic};
@@ -45,6 +45,8 @@ pub(crate) enum Restraint {
     Ended(Option<u64>),
     /// All clients under a default have the address of this one, and so share one allowance.
     OneAddress,
+    /// The client has left with a backlog, like many before it that have not returned under the same id.
+    Evaded,
     /// `--deny` holds its login, or ends its connection.
     Denied,
 }
@@ -116,7 +118,7 @@ impl Restraint {
             (Self::HoldExpired, _) => ("closed", ProblemKind::HoldExpired),
             (Self::Ended(_), _) => ("ended-delayed", ProblemKind::EndedWhileDelayed),
             (Self::Denied, Mode::Enforce) => ("denied", ProblemKind::Denied),
-            (Self::Denied, Mode::DryRun) | (Self::OneAddress, _) => return None,
+            (Self::Denied, Mode::DryRun) | (Self::OneAddress | Self::Evaded, _) => return None,
         })
     }
 }
@@ -145,7 +147,10 @@ impl QuotaEvent {
         fields: &ConnectionFields<'_>,
     ) {
         let Some((event, kind)) = self.restraint.words(self.mode) else {
-            return self.report_one_address(traffic, fields);
+            return match self.restraint {
+                Restraint::Evaded => self.report_evasion(traffic, fields),
+                _ => self.report_one_address(traffic, fields),
+            };
         };
 
         let rule = &*self.rule;
@@ -157,7 +162,8 @@ impl QuotaEvent {
                 count,
                 ..ProblemReport::of_rule(&kind, fields, &self.rule)
             };
-            return traffic.problems().add_restraint(&problem, None);
+            traffic.problems().add_restraint(&problem, None);
+            return;
         }
         counter.inc_by(self.is_counted.into());
         if self.restraint == Restraint::Denied {
@@ -214,6 +220,19 @@ impl QuotaEvent {
         }
     }
 
+    /// All ids of a sender are one problem, and get one line a minute.
+    fn report_evasion(&self, traffic: &Traffic, fields: &ConnectionFields<'_>) {
+        let (kind, rule) = (ProblemKind::RateEvaded, &*self.rule);
+        let hint = evasion_hint(&verified_selector_for(fields));
+        let mut sender = *fields;
+        sender.identity.client = None;
+        let mut problem = ProblemReport::of_rule(&kind, &sender, &self.rule);
+        problem.hint = Some(hint.clone());
+        if traffic.problems().add_restraint(&problem, None) {
+            connection_line!(warn, fields, rule, hint, "{kind}");
+        }
+    }
+
     /// This concerns the configuration, so it names no client, and has no count.
     fn report_one_address(&self, traffic: &Traffic, fields: &ConnectionFields<'_>) {
         let (kind, rule) = (ProblemKind::OneAddress, &*self.rule);
@@ -239,6 +258,13 @@ fn flood_hint(selector: &str) -> String {
     format!(
         "the backlog needs over two minutes at this rate, and reaches the broker at once if the client leaves; \
          if it is a flood, add --on-excess {selector}=refuse"
+    )
+}
+
+fn evasion_hint(selector: &str) -> String {
+    format!(
+        "clients with new ids keep leaving with a backlog, which passes at once; only --on-excess refuse stops that, \
+         or --on-excess {selector}=refuse for this sender alone"
     )
 }
 

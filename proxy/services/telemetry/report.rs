@@ -72,6 +72,12 @@ pub(crate) fn closed(
     );
 }
 
+/// Logs a connection that has kept the ports closed for the time `waited`.
+pub(crate) fn delayed_shutdown(fields: &ConnectionFields<'_>, waited_for: &str, waited: Duration) {
+    let waited_seconds = waited.as_secs_f64();
+    connection_line!(warn, fields, waited_for, waited_seconds, "shutdown delayed");
+}
+
 /// Logs the end of a connection that panicked. The client's names are no longer available.
 pub(crate) fn panicked(
     fields: &ConnectionFields<'_>,

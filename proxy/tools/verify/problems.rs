@@ -47,7 +47,7 @@ pub(super) fn check(problem: &ProblemReport, settings: &Settings) -> Option<Chec
         | JobKept | MissedRefusal | OneAddress | MemoryShort | MemoryNearHigh => None,
         // These follow from a rate or a connection limit.
         Delayed | WouldDelay | Held | WouldHold | ReadAheadFull | ReadAheadWouldFill
-        | HoldExpired | EndedWhileDelayed | RateRefused | RateWouldRefuse => None,
+        | HoldExpired | RateEvaded | EndedWhileDelayed | RateRefused | RateWouldRefuse => None,
         // Only the views list these.
         BrokerWasUnreachable | LoginsUnanswered => None,
         // These are derived from facts that have checks of their own.

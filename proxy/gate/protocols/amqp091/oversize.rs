@@ -14,7 +14,7 @@ use crate::contract::{
     Side,
 };
 use crate::guard::{Circumstances, Excess};
-use crate::quirks::libraries::{NackHandling, awaits_reply};
+use crate::quirks::libraries::NackHandling;
 use crate::quirks::rabbitmq;
 use crate::settings::repeats::{Attempt, PublisherKey};
 use crate::walk::MAX_TO_SEND;
@@ -180,7 +180,7 @@ impl Connection {
             (incoming.from, action, self.channels.get(incoming.channel))
         {
             if matches!(state.mode, ChannelMode::Plain) {
-                hints.missed_answer = Some(MissedAnswer::Returned);
+                hints.missed_answer = Some(MissedAnswer::Unconfirmed);
             } else {
                 let ignores_nacks =
                     self.guard.library_quirks().nack_handling == NackHandling::Ignores;
@@ -195,8 +195,8 @@ impl Connection {
             && (state.is_some_and(|it| matches!(it.mode, ChannelMode::Tx(_)))
                 || self.channels.states().any(|it| !it.jobs.is_empty()));
         if let (OnOversize::Reject, Some(state)) = (self.guard.on_oversize(), state) {
-            if action == Action::Drop && self.would_raise_return(incoming, state) {
-                hints.missed_answer = Some(MissedAnswer::Omitted);
+            if action == Action::Drop && self.wants_no_answer(incoming, state) {
+                hints.missed_answer = Some(MissedAnswer::Unconfirmed);
             }
             hints.escalation = match (action, incoming.method, &state.mode) {
                 (Action::Detach, ..) => self.escalation(incoming, excess, state),
@@ -302,14 +302,12 @@ impl Connection {
         })
     }
 
-    /// Whether a return would cost the sender a later message. An application that sets `mandatory` expects returns,
-    /// and a caller would wait for its reply forever.
-    fn would_raise_return(&self, incoming: &IncomingContent<'_>, state: &ChannelState) -> bool {
+    /// Whether this is a publish for which nobody has asked for an answer. An unexpected return makes py-amqp fail a later
+    /// publish, and rabbitmq-c lose the job of its next basic.get, also if the message has a reply-to.
+    fn wants_no_answer(&self, incoming: &IncomingContent<'_>, state: &ChannelState) -> bool {
         matches!(incoming.method, ContentMethod::Publish(publish) if !publish.mandatory)
             && matches!(state.mode, ChannelMode::Plain)
-            && self.guard.library_quirks().raises_returns
             && !self.guard.insists_on_reject()
-            && !self.properties(incoming).is_ok_and(awaits_reply)
     }
 
     /// The action on a message over its limit.
@@ -342,7 +340,7 @@ impl Connection {
             {
                 Action::Drop
             }
-            _ if self.would_raise_return(incoming, state) => Action::Drop,
+            _ if self.wants_no_answer(incoming, state) => Action::Drop,
             _ if state.consumers.is_answered(&incoming.method) => Action::Reject,
             OnOversize::Reject => Action::Drop,
         }

@@ -1,4 +1,4 @@
-//! The basic.return for a refused publish without confirms.
+//! The basic.return for a refused publish without confirms, if its sender has asked for returns.
 //!
 //! sizegate has dropped the body, so the returned message is empty. Some applications publish a returned message again,
 //! and its consumer would then get the empty body. So the return carries a mark, by which sizegate recognizes it.

@@ -44,6 +44,8 @@ pub(super) struct Connection {
     pub(super) answers_broker: bool,
     /// Acknowledgements to send to the broker on the client's behalf; none before its first QoS 1 or 2 message.
     pub(super) broker_acks: Option<Box<BrokerAcks>>,
+    /// The deliveries with QoS 1 or 2 that the client has not answered.
+    pub(super) open_deliveries: u16,
     /// The unanswered PINGREQs.
     pub(super) pings: Pings,
     /// How the connection ends, once that is decided.
@@ -94,6 +96,7 @@ impl Connection {
             forwarded_qos_2: ForwardedIds::default(),
             answers_broker: false,
             broker_acks: None,
+            open_deliveries: 0,
             pings: Pings::default(),
             pending_close: None,
             delivery_refusal: DeliveryRefusal::default(),

@@ -4,7 +4,7 @@ use super::codes::{MALFORMED_PACKET, NOT_AUTHORIZED, PACKET_TOO_LARGE};
 use super::connection::{Connection, PendingClose};
 use super::refuse::Answer;
 use super::{Fault, Halt, Stage};
-use crate::contract::{Credentials, Ending, Reason, ShutdownCommand, Side};
+use crate::contract::{ConsumerStatus, Credentials, Ending, Reason, ShutdownCommand, Side};
 use crate::guard::{Breach, size_exceeded};
 use crate::hash::hash_of;
 use crate::walk::{EndHandler, FrameHandler};
@@ -14,6 +14,7 @@ impl EndHandler for Connection {
 
     /// RabbitMQ reads a client's last packets, and its end, only after it has written all deliveries.
     const READS_BROKER_TO_THE_END: bool = true;
+    const HAS_JOBS: bool = false;
 
     fn malformed(&mut self, side: Side, fault: Fault) {
         // The receiver has got a part of this packet, and would take sizegate's own packets for the rest.
@@ -47,6 +48,13 @@ impl EndHandler for Connection {
     fn shut_down(&mut self, command: ShutdownCommand<'_>) {
         if let ShutdownCommand::Drain = command {
             self.end(Ending::ours(Reason::Drain), None);
+        }
+    }
+
+    fn consumer_status(&self) -> ConsumerStatus {
+        ConsumerStatus {
+            has_open_deliveries: self.open_deliveries > 0,
+            ..ConsumerStatus::default()
         }
     }
 

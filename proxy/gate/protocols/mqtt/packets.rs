@@ -203,6 +203,7 @@ impl Connection {
         }
 
         match header.packet_type {
+            P::Puback | P::Pubrec => self.open_deliveries = self.open_deliveries.saturating_sub(1),
             P::Pubrel => self.answers.forwarded(),
             P::Pingreq if self.paho_java.as_mut().is_some_and(|it| it.requested()) => {
                 self.pings.requested_earlier()

@@ -285,8 +285,11 @@ impl Connection {
                 if let QoS::ExactlyOnce(_) = publish.qos {
                     self.forwarded_qos_2.add(id);
                 }
-            } else if let Some(broker_acks) = self.broker_acks() {
-                broker_acks.sent(publish.qos);
+            } else {
+                self.open_deliveries = self.open_deliveries.saturating_add(1);
+                if let Some(broker_acks) = self.broker_acks() {
+                    broker_acks.sent(publish.qos);
+                }
             }
         }
     }

@@ -210,7 +210,7 @@ pub(super) fn message(protocol: &str, from: Side, number: u8, len: usize) -> Vec
     match protocol {
         "mqtt" => mqtt::publish(mqtt::Version::V311, 1, (number + 1).into(), "t", &payload),
         "amqp091" => {
-            let mut message = amqp091::Message::on(1, len);
+            let mut message = amqp091::Message::on(1, len).mandatory();
             message.routing_key = "t";
             let method = match from {
                 Client => message.publish(),

@@ -52,6 +52,40 @@ fn each_end_takes_the_step_of_the_diagram() {
     }
 }
 
+#[test]
+fn a_shutdown_waits_for_a_client_only_while_that_can_save_something() {
+    let [drain, refusal] = [
+        Ending::ours(Reason::Drain),
+        Ending::by(Client, Reason::Oversize),
+    ]
+    .map(|ending| {
+        let streams = [Client, Broker].map(|side| [StreamEnded(side, ending), Flushed(side)]);
+        [
+            &[DrainBegan],
+            streams.as_flattened(),
+            &[Exhausted(Broker, Reason::Closed)],
+        ]
+        .concat()
+    });
+    let arrived = [&drain[..], &[OutputArrived]].concat();
+    for (events, words, expected) in [
+        (&drain[..], "", 0),
+        (&drain[1..], "", 5_000),
+        (&drain[..5], "", 5_000),
+        (&drain, "unknown system", 5_000),
+        (&drain, "distant", 300),
+        (&drain, "radio off", 5_000),
+        (&drain, "radio off for long", 0),
+        (&arrived, "radio off", 0),
+        (&refusal, "", 200),
+        (&refusal, "writing", 3_000),
+        (&drain, "writing", 0),
+    ] {
+        let step = first_step(events, words);
+        assert_eq!(step, Some((Expired, expected)), "{events:?}: {words}");
+    }
+}
+
 /// Looks every 10 ms, for twice `--linger`.
 fn first_step(events: &[ClosingEvent], words: &str) -> Option<(LingerStep, u64)> {
     let mut closing = after(FixedGate::MQTT, events);
@@ -90,8 +124,17 @@ impl SocketView for Sockets<'_> {
             Broker => self.words.contains("stuck broker").into(),
             Client => 0,
         };
+        let is_on_its_way =
+            self.words.contains("radio off") || self.words.contains("distant") && self.millis < 300;
+        let silence = match self.words.contains("writing") {
+            true => self.millis.saturating_sub(2_000),
+            false => 60_000,
+        };
         TcpStatus {
             unsent,
+            segments_in_flight: is_on_its_way.into(),
+            since_data: Duration::from_millis(silence),
+            unanswered: LINGER * self.words.contains("for long").into(),
             received: (!self.words.contains("unknown system")).into(),
             ..TcpStatus::default()
         }

@@ -9,6 +9,29 @@ use crate::relay::tests::*;
 const RATE: &str = "--rate 10msg/s";
 
 #[tokio::test(start_paused = true)]
+async fn backlogs_under_ever_new_ids_are_one_problem_that_names_the_cure() {
+    // Each backlog of 300 messages owes 29 s.
+    for (script, (connections, pause, is_evaded)) in
+        cases(Script::ALL, [(20, 0, true), (5, 0, false), (20, 30, false)])
+    {
+        let shared = with_rules(RATE);
+        for number in 0..connections {
+            script.burst(&shared, &format!("id-{number}"), 300).await;
+            sleep(pause * SECOND).await;
+        }
+        let problems = shared.services.traffic.problems().report().into_iter();
+        let problems = problems.filter(|it| it.kind.name() == "rate evaded");
+        let hints = Vec::from_iter(problems.map(|it| it.hint.unwrap()));
+        assert_eq!(
+            hints.len(),
+            usize::from(is_evaded),
+            "{script:?} {connections}"
+        );
+        assert!(hints.iter().all(|it| it.contains("--on-excess refuse")));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_departure_delays_only_the_client_that_returns() {
     for (script, id) in cases(Script::ALL, ["flooder", ""]) {
         let shared = with_rules(RATE);

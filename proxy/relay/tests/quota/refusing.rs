@@ -33,6 +33,39 @@ async fn a_client_within_its_rate_loses_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_refusing_rate_saves_its_unused_allowance_for_a_minute() {
+    // The seconds of a pause, whether the client is away meanwhile, and how many of 2,000 messages then pass.
+    for (pause, is_away, expected) in [
+        (0, false, 9),
+        (25, false, 259),
+        (3_600, false, 610),
+        (25, true, 259),
+        (500, true, 610),
+        (3_600, true, 10),
+    ] {
+        let shared = with_rules("--rate 10msg/s\n--on-excess refuse");
+        // The age of the process must not count as a saving.
+        sleep(100 * SECOND).await;
+        let mut client = Some(Script::Mqtt.log_in(&shared, "meter").await);
+        client.as_mut().unwrap().publish().await;
+        client.take_if(|_| is_away);
+        sleep(pause * SECOND).await;
+
+        let mut client = match client {
+            Some(client) => client,
+            None => Script::Mqtt.log_in(&shared, "meter").await,
+        };
+        let mut broker = client.broker;
+        let arrived = tokio::spawn(async move { rest(&mut broker).await.len() });
+        let batch = Script::Mqtt.message(0).repeat(2_000);
+        client.bench.client.write_all(&batch).await.unwrap();
+        drop(client.bench.client);
+        let arrived = arrived.await.unwrap() / Script::Mqtt.message(0).len();
+        assert_eq!(arrived, expected, "{pause} s, {is_away}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_refused_flooder_takes_no_credit_for_which_a_neighbour_waits() {
     let shared = with_rules("--rate 10msg/s\n--on-excess client:flooder=refuse");
     let mut neighbour = Script::Mqtt.log_in(&shared, "neighbour").await;

@@ -67,6 +67,9 @@ pub(crate) enum ProblemKind {
     /// All clients under a default rate or connection limit come from one IP address.
     #[strum(to_string = "clients share one address")]
     OneAddress,
+    /// A delay does not hold, because each connection has a new client id.
+    #[strum(to_string = "rate evaded")]
+    RateEvaded,
     #[strum(to_string = "messages refused by rate")]
     RateRefused,
     #[strum(to_string = "messages would be refused by rate")]

@@ -253,14 +253,15 @@ impl ProblemList {
     }
 
     /// Records a problem from [`ProblemReport::of_rule`]. With the `backlog` of a delay, it follows the bytes that wait.
+    /// Returns whether a warning is due.
     pub(crate) fn add_restraint(
         &self,
         report: &ProblemReport,
         backlog: Option<&Weak<AtomicUsize>>,
-    ) {
-        self.count(report.clone());
+    ) -> bool {
+        let is_due = self.count(report.clone());
         let Some(backlog) = backlog else {
-            return;
+            return is_due;
         };
 
         // A connection's bytes belong only to its latest problem.
@@ -271,6 +272,7 @@ impl ProblemList {
                 known.backlogs.push(Weak::clone(backlog));
             }
         }
+        is_due
     }
 
     /// Records a client that a rule of `--deny` matches. All clients of one rule are one problem. If a warning is due,

@@ -5,10 +5,11 @@
 //!
 //! | the port is | on loopback | elsewhere |
 //! | --- | --- | --- |
-//! | open | twice a second, and after a sign of an outage | only after such a sign |
+//! | open | twice a second, and after a sign of an outage | after such a sign, and after each 15 s without a client |
 //! | closed | each millisecond | soon at first, and then five times a second |
 //!
-//! Over a network, steady checks would cost traffic, fill logs and trip firewalls.
+//! Over a network, frequent checks would cost traffic, fill logs and trip firewalls. A connected client needs none,
+//! because the end of its connection is a sign.
 
 mod presence;
 
@@ -16,8 +17,9 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::select;
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{info, warn};
 
 use self::presence::{CHECK_PAUSE, Doubt};
@@ -116,8 +118,10 @@ impl BrokerWatch {
         if is_on_loopback(&self.upstream) || !self.ports.iter().all(ClosablePort::is_open) {
             return timeout(IDLE_PAUSE, sign).await.is_ok();
         }
-        sign.await;
-        true
+        select! {
+            () = sign => true,
+            () = idleness(|| self.states.last_seen(&self.broker)) => false,
+        }
     }
 
     /// A program that waits for the broker's start connects within milliseconds. Over a network, the pause prolongs an
@@ -184,6 +188,18 @@ impl BrokerWatch {
     }
 }
 
+/// Waits until no client has seen the broker for [`DISTANT_PAUSE`].
+async fn idleness(last_seen: impl Fn() -> Option<Instant>) {
+    let mut seen = Instant::now();
+    loop {
+        sleep_until(seen + DISTANT_PAUSE).await;
+        match last_seen() {
+            Some(later) if later > seen => seen = later,
+            _ => return,
+        }
+    }
+}
+
 /// Checks the broker's port once.
 async fn check(route: Arc<Route>, upstream: Upstream) -> Result<(), ConnectError> {
     // Steady look-ups would load the name service, and keep an address in its caches after a move.
@@ -216,3 +232,37 @@ const KNOWN_WAIT: Duration = Duration::from_millis(400);
 const MIN_PAUSE: Duration = Duration::from_millis(60);
 /// The further time until the next check on loopback, if no connection ends.
 const IDLE_PAUSE: Duration = Duration::from_millis(500);
+/// The same over a network. `ufw limit` locks out an address at six connections in 30 s.
+const DISTANT_PAUSE: Duration = Duration::from_secs(15);
+
+#[cfg(test)]
+mod tests {
+    use prometheus::{IntCounter, IntGauge};
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_distant_broker_is_checked_only_after_a_time_without_a_client() {
+        // The seconds at which a client comes and leaves, and that of the check.
+        for (visit, expected) in [(None, 15), (Some((10, 11)), 25), (Some((1, 100)), 105)] {
+            let gauge = IntGauge::new("up", "up").unwrap();
+            let states = BrokerStates::new(gauge, IntCounter::new("bytes", "bytes").unwrap());
+            let start = Instant::now();
+            let client = async {
+                let Some((comes, leaves)) = visit else { return };
+                sleep_until(start + Duration::from_secs(comes)).await;
+                states.dialled("b", &Ok::<_, ()>(()));
+                let attendance = states.accepted("b", "mqtt");
+                // The notes about its messages outlast a client.
+                std::mem::forget(Arc::clone(attendance.broker()));
+                sleep_until(start + Duration::from_secs(leaves)).await;
+            };
+            let _other = states.accepted("another broker", "mqtt");
+            let check = async {
+                idleness(|| states.last_seen("b")).await;
+                start.elapsed().as_secs()
+            };
+            assert_eq!(tokio::join!(client, check).1, expected);
+        }
+    }
+}

@@ -127,7 +127,7 @@ impl StrictClient {
         };
         let message = Message {
             routing_key: &number.to_string(),
-            ..Message::on(channel, size)
+            ..Message::on(channel, size).mandatory()
         };
         self.wire.begin(message.publish(), number, &sent, pieces);
         self.sent.insert(number, sent);

@@ -9,6 +9,7 @@ pub struct Message<'a> {
     pub exchange: &'a str,
     pub routing_key: &'a str,
     pub size: usize,
+    pub is_mandatory: bool,
 }
 
 impl Message<'_> {
@@ -19,6 +20,15 @@ impl Message<'_> {
             exchange: "",
             routing_key: "orders",
             size,
+            is_mandatory: false,
+        }
+    }
+
+    /// The same message from a sender that asks for returns.
+    pub fn mandatory(self) -> Self {
+        Self {
+            is_mandatory: true,
+            ..self
         }
     }
 
@@ -29,7 +39,8 @@ impl Message<'_> {
 
     /// basic.publish without its content.
     pub fn publish(&self) -> Vec<u8> {
-        method(self.channel, (60, 40), &[b"\0\0", &self.address(), b"\0"])
+        let flags = [self.is_mandatory.into()];
+        method(self.channel, (60, 40), &[b"\0\0", &self.address(), &flags])
     }
 
     /// basic.deliver without its content.
@@ -119,6 +130,11 @@ pub fn published(size: usize) -> Vec<u8> {
     Message::on(1, size).published()
 }
 
+/// The same from a sender that asks for returns.
+pub fn returnable(size: usize) -> Vec<u8> {
+    Message::on(1, size).mandatory().published()
+}
+
 /// A complete delivery of this size to a consumer on channel 1.
 pub fn delivered(size: usize, consumer: &str, tag: u64) -> Vec<u8> {
     Message::on(1, size).delivered(consumer, tag)
@@ -152,6 +168,7 @@ pub fn publish_head_to(exchange: &str, routing_key: &str, size: usize) -> Vec<u8
         exchange,
         routing_key,
         size,
+        is_mandatory: false,
     };
     [message.publish(), message.header_with(&[0x10, 0, 2])].concat()
 }

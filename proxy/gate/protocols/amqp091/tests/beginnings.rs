@@ -75,7 +75,7 @@ fn a_refusal_waits_until_the_broker_accepts_the_client() {
     let mut gate = new(Terms::DEFAULT);
     gate.converts(
         Client,
-        pipelined(&[published(100), published(101)]),
+        pipelined(&[published(100), returnable(101)]),
         pipelined(&[published(100)]),
     );
     gate.forwards(Broker, answers());

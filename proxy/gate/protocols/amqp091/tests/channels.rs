@@ -130,6 +130,6 @@ fn closes_of_both_peers_may_cross() {
     // For RabbitMQ the number is free now, although its own close-ok is still on the way.
     gate.forwards(Client, channel_open(1));
     gate.forwards(Broker, [channel_close_ok(1), channel_open_ok(1)].concat());
-    gate.drops(Client, published(101));
+    gate.drops(Client, returnable(101));
     gate.sends(Client, returned(101));
 }

@@ -70,7 +70,7 @@ fn the_longest_headers_that_pass_are_read_however_they_arrive() {
             b""
         };
         gate.sends(Broker, expected);
-        assert_eq!(gate.refused(), [(900, Action::Reject)]);
+        assert_eq!(gate.refused(), [(900, Action::Drop)]);
     }
 }
 

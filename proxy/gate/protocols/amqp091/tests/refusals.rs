@@ -6,7 +6,7 @@ use super::*;
 fn a_message_of_the_limit_passes_and_one_byte_more_is_returned_after_its_last_byte() {
     let mut gate = opened(Terms::DEFAULT);
     gate.forwards(Client, published(100));
-    let message = published(101);
+    let message = returnable(101);
     let (first, last) = message.split_at(message.len() - 1);
     gate.drops(Client, first);
     gate.sends_nothing();
@@ -92,7 +92,7 @@ fn a_dry_run_reports_the_action_of_each_refusal() {
     ] {
         let terms = Terms::DEFAULT.on_oversize(on_oversize).mode(Mode::DryRun);
         let mut gate = opened(terms);
-        gate.forwards(Client, published(101));
+        gate.forwards(Client, returnable(101));
         gate.forwards(Broker, delivered(101, "c", 1));
         gate.sends_nothing();
         assert_eq!(gate.refused(), [(101, action); 2]);
@@ -131,7 +131,7 @@ fn a_limit_depends_on_the_exchange_the_routing_key_and_the_names_of_the_client()
         ("orders", "", 200, "vhost:prod=200"),
     ] {
         gate.forwards(Client, message(exchange, routing_key, limit).published());
-        let over = message(exchange, routing_key, limit + 1);
+        let over = message(exchange, routing_key, limit + 1).mandatory();
         gate.drops(Client, over.published());
         let text = format!(
             "message size {} is larger than configured max size {limit}, set by --limit {rule}",
@@ -154,7 +154,7 @@ fn a_long_rule_is_cut_so_that_the_reason_fits_a_short_string() {
     let rule = format!("address:{}=100", "*".repeat(200)).leak();
     let terms = Terms::DEFAULT.rules(vec![&*rule].leak());
     let mut gate = opened(terms);
-    gate.drops(Client, published(4_000));
+    gate.drops(Client, returnable(4_000));
     let flag = &format!("--limit {rule}")[..128];
     let text = reason(4_000).replace("--max-message-size", flag);
     gate.sends(

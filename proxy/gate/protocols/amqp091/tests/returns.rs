@@ -1,8 +1,8 @@
-//! The properties of a returned message, and a client that publishes it again.
+//! Who gets a returned message, its properties, and a client that publishes it again.
 
 use super::*;
-use crate::Remedy;
 use crate::protocols::tests::support::remedies;
+use crate::{MissedAnswer, Remedy};
 
 /// A content type, these headers, and a correlation id.
 fn properties(headers: &[&[u8]]) -> Vec<u8> {
@@ -14,13 +14,45 @@ fn header(name: u8, len: usize) -> Vec<u8> {
 }
 
 fn with_properties(size: usize, properties: &[u8]) -> Vec<u8> {
-    let message = Message::on(1, size);
+    let message = Message::on(1, size).mandatory();
     [
         message.publish(),
         message.header_with(properties),
         message.body_in(4_000),
     ]
     .concat()
+}
+
+#[test]
+fn only_a_sender_that_has_asked_for_it_gets_a_return() {
+    let chosen = Terms::DEFAULT.actions(&[("user:alice", OnOversize::Reject)]);
+    let reply_to = b"\x02\0\x01r";
+    for (terms, is_mandatory, properties, action) in [
+        (Terms::DEFAULT, false, &b"\0\0"[..], Action::Drop),
+        (Terms::DEFAULT, false, reply_to, Action::Drop),
+        (Terms::DEFAULT, true, b"\0\0", Action::Reject),
+        (chosen, false, b"\0\0", Action::Reject),
+    ] {
+        let mut gate = opened_with(terms, 0, 0);
+        let message = Message {
+            is_mandatory,
+            ..Message::on(1, 101)
+        };
+        let frames = [
+            message.publish(),
+            message.header_with(properties),
+            message.body_in(4_000),
+        ];
+        gate.drops(Client, frames.concat());
+
+        assert_eq!(gate.refused()[0].1, action);
+        assert_eq!(gate.sent_to(Client).is_empty(), action == Action::Drop);
+        // An operator who has chosen a mode needs no advice.
+        let is_chosen = action == Action::Reject && !is_mandatory;
+        let advice = (!is_chosen).then_some(MissedAnswer::Unconfirmed);
+        assert_eq!(gate.hints()[0].missed_answer, advice);
+        gate.forwards(Client, Message::on(1, 100).published());
+    }
 }
 
 #[test]

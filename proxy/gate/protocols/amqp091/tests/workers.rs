@@ -37,7 +37,7 @@ fn a_channel_stays_open_if_it_has_confirms_or_nothing_to_acknowledge() {
     gate.forwards(Client, requests.concat());
     gate.drops(
         Client,
-        [published(101), Message::on(2, 101).published()].concat(),
+        [returnable(101), Message::on(2, 101).mandatory().published()].concat(),
     );
     assert_eq!(gate.refused(), [(101, Action::Reject); 2]);
 }
@@ -51,7 +51,7 @@ fn action_after(terms: Terms, frames: &[Vec<u8>]) -> Action {
         [1, 2, 3].map(|tag| delivered(10, "c", tag)).concat(),
     );
     gate.forwards(Client, frames.concat());
-    gate.feed(Client, &published(101));
+    gate.feed(Client, &returnable(101));
     gate.refused()[0].1
 }
 
@@ -104,7 +104,7 @@ fn an_empty_queue_and_deliveries_without_acknowledgements_are_no_jobs() {
         Broker,
         [answers.concat(), delivered(10, "replies", 2)].concat(),
     );
-    gate.drops(Client, published(101));
+    gate.drops(Client, returnable(101));
     assert_eq!(gate.refused(), [(101, Action::Reject)]);
 }
 
@@ -113,7 +113,7 @@ fn a_delivery_that_sizegate_has_refused_is_no_job() {
     let mut gate = opened(Terms::DEFAULT.limits([100, 100]));
     gate.forwards(Client, consume(1, "c", false, true));
     gate.feed(Broker, &delivered(101, "c", 1));
-    gate.feed(Client, &published(101));
+    gate.feed(Client, &returnable(101));
     assert_eq!(gate.refused(), [(101, Action::Reject); 2]);
 }
 

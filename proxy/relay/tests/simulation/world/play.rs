@@ -56,6 +56,9 @@ pub(in crate::relay::tests) async fn play(scene: &Scene) -> Played<'_> {
     let (client_io, to_client) = streams(scene, Client, &client, &near_client).await;
     let (broker_io, to_broker) = streams(scene, Broker, &broker, &near_broker).await;
     near_client.with(|it| it.round_trip = Duration::from_millis(scene.seed % 2));
+    // Without `--tcp-keepalive`, a vanished device with a Keep Alive of 0 stays, as it would at its broker.
+    let is_device = scene.protocol == "mqtt" && scene.keep_alive.is_zero();
+    near_client.with(|it| it.has_keepalive = is_device);
     let memory = match scene.shortage {
         Some(shortage) => shortage.memory(scene.budget),
         None => Memory::unlimited(Some(scene.budget)),
