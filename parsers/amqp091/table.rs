@@ -47,7 +47,12 @@ impl<'a> Table<'a> {
     pub fn may_hide_strings_in(self, names: &'static [&[u8]]) -> bool {
         let read_len: usize = self.whole_fields().map(|(_, field)| field.len()).sum();
         let unread = self.0.get(read_len..).unwrap_or_default();
-        let is_in_unread = |name: &&[u8]| unread.windows(name.len()).any(|bytes| bytes == *name);
+        let is_in_unread = |name: &&[u8]| {
+            let mut short_strings = unread
+                .windows(1 + name.len())
+                .filter_map(<[u8]>::split_first);
+            short_strings.any(|(&len, text)| usize::from(len) == name.len() && text == *name)
+        };
         names.iter().any(is_in_unread) || !self.arrays(names).all(is_readable_array)
     }
 

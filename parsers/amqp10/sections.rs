@@ -4,8 +4,13 @@
 //! loop and keeps the last properties, and proton-j may find a section inside a value whose size is wrong. So this walk
 //! follows all sections and all values in them. It skips the contents of binaries and strings, and keeps no byte except a
 //! head or an address that is cut in two.
+//!
+//! Some libraries write bodies that the walk cannot follow, such as Azure's with an empty array. Behind such a value, brokers
+//! may continue anywhere, so the rest is searched for each spelling of the descriptor of properties.
 
 use std::ops::ControlFlow;
+
+use memchr::memmem;
 
 use super::descriptor::{Described, descriptor};
 use super::fault::Fault;
@@ -23,6 +28,8 @@ pub struct SectionWalk {
     skippable: u64,
     /// The first bytes of the next head or address, if they were too few. At most [`MAX_ADDRESS_LEN`].
     started: Vec<u8>,
+    /// Whether the walk has lost its way behind the first address. `started` then has the last bytes that were searched.
+    is_lost: bool,
 }
 
 #[derive(Debug)]
@@ -58,13 +65,14 @@ impl SectionWalk {
             },
             skippable: 0,
             started: Vec::new(),
+            is_lost: false,
         }
     }
 
     /// Reads the next bytes of the payload, until `found` breaks.
     ///
     /// `found` gets the destination of each properties section. It gets the empty address if the body begins without one,
-    /// and [`Destination::Unread`] at the first byte that the walk cannot explain. Nothing is found behind that byte.
+    /// and [`Destination::Unread`] if bytes that the walk cannot explain may have an address. Nothing is found behind that.
     pub fn read<B>(
         &mut self,
         mut input: &[u8],
@@ -73,6 +81,9 @@ impl SectionWalk {
         loop {
             let skipped = self.skip(input.len() as u64);
             input = input.get(skipped as usize..).unwrap_or_default();
+            if self.is_lost {
+                return self.search(input, found);
+            }
             let next = match &self.started[..] {
                 [] if input.is_empty() => return ControlFlow::Continue(()),
                 [] => input,
@@ -93,6 +104,10 @@ impl SectionWalk {
                     input = rest;
                     continue;
                 }
+                Err(_) if self.position.is_behind_address() => {
+                    self.is_lost = true;
+                    continue;
+                }
                 Err(_) => {
                     found(Destination::Unread)?;
                     u64::MAX
@@ -103,6 +118,31 @@ impl SectionWalk {
             self.started.drain(..kept as usize);
             self.skippable = distance - kept;
         }
+    }
+
+    /// Searches `started` and `input` for the descriptor of properties.
+    #[cold]
+    fn search<B>(
+        &mut self,
+        input: &[u8],
+        mut found: impl FnMut(Destination<'_>) -> ControlFlow<B>,
+    ) -> ControlFlow<B> {
+        let has_descriptor =
+            |bytes: &[u8]| (SPELLINGS.iter()).any(|it| memmem::find(bytes, it).is_some());
+        self.started.extend(input.iter().take(OVERLAP));
+        if has_descriptor(&self.started) || has_descriptor(input) {
+            (self.started, self.skippable) = (Vec::new(), u64::MAX);
+            return found(Destination::Unread);
+        }
+
+        match input.last_chunk::<OVERLAP>() {
+            Some(last) => last.as_slice().clone_into(&mut self.started),
+            None => drop(
+                self.started
+                    .drain(..self.started.len().saturating_sub(OVERLAP)),
+            ),
+        }
+        ControlFlow::Continue(())
     }
 
     /// The number of the next bytes that need not be read.
@@ -119,6 +159,11 @@ impl SectionWalk {
 }
 
 impl Position {
+    /// Whether a further address would need further properties.
+    fn is_behind_address(&self) -> bool {
+        self.has_found_any && self.fields_from_address.is_none()
+    }
+
     /// Reads the head or the address at the front of `input`.
     fn advance<'a>(&mut self, input: &'a [u8]) -> Result<Move<'a>, Fault> {
         if self.value.is_complete() {
@@ -181,3 +226,9 @@ impl Position {
         Ok(Move::Found(destination, 0))
     }
 }
+
+/// The descriptor of properties as a small number, a wide one, and a name.
+const SPELLINGS: [&[u8]; 3] = [b"\0\x53\x73", b"\0\x80\0\0\0\0\0\0\0\x73", NAME];
+const NAME: &[u8] = b"amqp:properties:list";
+/// A descriptor that is cut in two has at most so many bytes in each piece.
+const OVERLAP: usize = NAME.len() - 1;

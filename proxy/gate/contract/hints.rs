@@ -112,7 +112,7 @@ impl Escalation {
                 "the receiver already has a part of this message, and only a detach makes it discard that part".into()
             }
             Self::WithinLastFrame => {
-                "a further address stands deep in the last frame, and only a close makes the broker discard that frame".into()
+                "the last frame seems to have a further address deep inside, and only a close makes the broker discard that frame".into()
             }
             Self::Loop => format!(
                 "the channel is closed because the sender seems to resend refused messages: 10 in a row had the same size \

@@ -472,8 +472,9 @@ impl Delivery {
         self.second
     }
 
-    pub(super) fn ends_in_abort(&self) -> bool {
-        self.ends_in_abort
+    /// Whether it is aborted, and its receiver has got no frame after that.
+    pub(super) fn may_have_ended(&self) -> bool {
+        self.ends_in_abort || self.is_aborted && self.is_refused
     }
 
     pub(super) fn is_aborted(&self) -> bool {

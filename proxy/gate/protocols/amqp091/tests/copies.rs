@@ -83,6 +83,7 @@ fn a_copy_that_cannot_be_read_has_the_smallest_limit() {
     for (fields, limit) in [
         ([unknown_field.clone(), copy(&key)].concat(), 100),
         (copy(&[unknown_element, key.clone()].concat()), 100),
+        ([&unknown_field[..], b"\x07SUCCESSV"].concat(), 1_000),
         ([copy(&key), unknown_field].concat(), 1_000),
     ] {
         let properties = [b"\x20\0".to_vec(), long(&fields)].concat();

@@ -1,8 +1,8 @@
 //! Reads the next frame of a side.
 
 use parsers::amqp10::{
-    Descriptor, Fault, FrameHeader, FrameType, Malformed, Performative, Role, Transfer,
-    common_transfer, frame_header, other_addresses, performative, whole_delivery,
+    Attach, Channel, Descriptor, Fault, FrameHeader, FrameType, Malformed, Performative, Role,
+    Transfer, common_transfer, frame_header, other_addresses, performative, whole_delivery,
 };
 use policy::OnOversize;
 
@@ -13,6 +13,7 @@ use super::super::transactions::FailedTransactions;
 use super::super::{Halt, unexpected};
 use super::{Awaited, Connection, Layer, broker_limit};
 use crate::contract::{Meter, Notice, Recorder, Side};
+use crate::guard::observe_control;
 use crate::walk::{FrameHandler, arrived};
 
 impl Connection {
@@ -163,9 +164,26 @@ impl Connection {
             return Err(Halt::Wait);
         }
 
-        self.guard.control(from, len, ceiling, recorder)?;
+        self.guard.check_control(from, len, ceiling)?;
+        let result = self.control_frame(from, &body, recorder);
+        // Any other frame may be read again, and would then be reported twice.
+        if matches!(result, Ok(_) | Err(Halt::Decided(_))) {
+            observe_control(from, len, ceiling, recorder);
+        }
+        result
+    }
+
+    /// Reads a performative other than a transfer.
+    fn control_frame(
+        &mut self,
+        from: Side,
+        body: &Performative<'_>,
+        recorder: &mut Recorder<'_>,
+    ) -> Result<usize, Halt> {
+        let header = &body.header;
+        let len = header.frame_len();
         if from == Side::Broker {
-            self.note_other_addresses(&body);
+            self.note_other_addresses(body);
             if matches!(body.descriptor, Descriptor::Detach | Descriptor::End) {
                 self.shared.lost_after_detach = 0;
             }
@@ -173,7 +191,7 @@ impl Connection {
                 let session = self
                     .session_of(from, header.channel)
                     .map(|at| &self.sessions[at]);
-                if let Some(limit) = broker_limit::refusal(&body, session) {
+                if let Some(limit) = broker_limit::refusal(body, session) {
                     self.guard.report_limit(limit);
                 }
             }
@@ -181,10 +199,10 @@ impl Connection {
 
         let broker = self.sides.broker.layer;
         match (body.descriptor, self.session_of(from, header.channel)) {
-            (Descriptor::Open, _) => self.open(from, &body)?,
+            (Descriptor::Open, _) => self.open(from, body)?,
             (Descriptor::Begin, _) => {
                 self.negotiation.has_session |= from == Side::Broker;
-                self.begin(from, &body, recorder)?;
+                self.begin(from, body, recorder)?;
             }
             (descriptor, Some(at))
                 if self.sessions[at].is_refused() && descriptor != Descriptor::Close =>
@@ -196,20 +214,20 @@ impl Connection {
             }
             (Descriptor::Attach, Some(at)) => {
                 let next =
-                    self.with_session(at, |session, cx| session.attach(from, &body, cx, recorder));
+                    self.with_session(at, |session, cx| session.attach(from, body, cx, recorder));
                 if from == Side::Broker
-                    && let Some(limit) = broker_limit::advertised(&body, &self.sessions[at])
+                    && let Some(limit) = broker_limit::advertised(body, &self.sessions[at])
                 {
                     self.guard.report_limit(limit);
                 }
                 return next;
             }
             (Descriptor::Flow, Some(at)) => {
-                return self.with_session(at, |session, cx| session.flow(from, &body, cx));
+                return self.with_session(at, |session, cx| session.flow(from, body, cx));
             }
             (Descriptor::Detach, Some(at)) => {
                 return self
-                    .with_session(at, |session, cx| session.detach(from, &body, cx, recorder));
+                    .with_session(at, |session, cx| session.detach(from, body, cx, recorder));
             }
             (Descriptor::Disposition, Some(at)) => {
                 // A worker must not accept its job while the close for its result waits.
@@ -220,7 +238,7 @@ impl Connection {
                     return Err(Halt::drop(len));
                 }
                 let next = self.with_session(at, |session, cx| {
-                    session.disposition(from, &body, cx, recorder)
+                    session.disposition(from, body, cx, recorder)
                 });
                 self.close_if_settled();
                 return next;
@@ -283,28 +301,32 @@ impl Connection {
         else {
             return Ok(());
         };
-        if body.has_one_target() {
-            return Ok(());
-        }
-
+        // The broker's open decides which targets take requests, and may show that it reads odd values as sizegate does.
         let attach = body.attach()?;
-        let lowest = limits.floor(Side::Client.direction());
-        if attach.role != Role::Sender
-            || !Node::of(&attach.target).may_allow_more(lowest, &self.guard)
-        {
-            return Ok(());
-        }
-        // The broker's open may show that it reads such values as sizegate does.
-        if matches!(
+        let is_early = matches!(
             self.sides.broker.layer,
             Layer::Header | Layer::Sasl | Layer::Open
-        ) {
+        );
+        if attach.role != Role::Sender {
+            return Ok(());
+        }
+        if is_early && (!body.has_one_target() || self.has_namesake(body.header.channel, &attach)) {
             return Err(Halt::Wait);
+        }
+
+        let lowest = limits.floor(Side::Client.direction());
+        if body.has_one_target() || !Node::of(&attach.target).may_allow_more(lowest, &self.guard) {
+            return Ok(());
         }
         Err(Halt::Malformed(Malformed {
             at: body.header.body_at(),
             what: Fault::AmbiguousEnd,
         }))
+    }
+
+    fn has_namesake(&self, channel: Channel, attach: &Attach<'_>) -> bool {
+        let session = self.session_of(Side::Client, channel);
+        session.is_some_and(|at| self.sessions[at].has_namesake(attach))
     }
 
     fn transfer(

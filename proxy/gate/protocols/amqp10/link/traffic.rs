@@ -180,11 +180,11 @@ impl Link {
 
     /// Whether a transfer begins another delivery because the sender has aborted the current one.
     ///
-    /// A broker that ignores `aborted` must not join the two. By their sources, proton-j begins a delivery at a new id,
-    /// RabbitMQ 3 fails at it, and RabbitMQ 4 honours the flag.
+    /// A broker that ignores `aborted` must not join the two. By their sources, proton-j and RabbitMQ 4 honour that flag,
+    /// and RabbitMQ 3 fails if the id changes within a delivery.
     pub(in super::super) fn is_next(&self, transfer: &Transfer<'_>) -> bool {
         self.current.as_ref().is_some_and(|delivery| {
-            delivery.ends_in_abort() && transfer.delivery_id.is_some_and(|id| id != delivery.id())
+            delivery.may_have_ended() && transfer.delivery_id.is_some_and(|id| id != delivery.id())
         })
     }
 

@@ -3,7 +3,7 @@
 use parsers::amqp10::{Attach, Fault, Handle, Malformed, Performative, Role, Terminus, encode};
 
 use super::super::connection::Context;
-use super::super::link::{Link, attach_hash};
+use super::super::link::{Link, attach_hash, name_hash};
 use super::super::refuse::{Cause, OwnFrame};
 use super::super::rewrite::patched;
 use super::super::room::LinkShare;
@@ -108,6 +108,11 @@ impl Session {
             }
             None => Ok(len),
         }
+    }
+
+    /// Whether the client already sends on a link with the name of this attach.
+    pub(in super::super) fn has_namesake(&self, attach: &Attach<'_>) -> bool {
+        (self.namesakes.as_ref()).is_some_and(|it| it.has(name_hash(Side::Client, attach.name)))
     }
 
     /// See [`Namesakes::would_capture`](super::namesakes::Namesakes::would_capture).

@@ -140,6 +140,10 @@ impl Namesakes {
         self.rivals.get(&link.name_hash())
     }
 
+    pub(super) fn has(&self, name: u64) -> bool {
+        self.of(name).next().is_some()
+    }
+
     fn of(&self, name: u64) -> impl Iterator<Item = LinkKey> {
         let entries = self.links.range((name, Key(0))..=(name, Key(usize::MAX)));
         entries.map(|&(_, key)| key)

@@ -350,8 +350,11 @@ fn what_cannot_be_read_has_the_smallest_limit() {
         (0, vec![annotations(&binary(140_000)), roomy.clone()]),
         (0, vec![number]),
         (0, vec![too_long]),
-        (0, vec![roomy.clone(), b"junk".to_vec()]),
-        (0, vec![roomy.clone(), section(0x24, b"\x45")]),
+        (0, vec![roomy.clone(), b"junk".to_vec(), hidden.clone()]),
+        (
+            0,
+            vec![roomy.clone(), described(0x73, &[NULL, NULL, b"\x52\x01"])],
+        ),
         // proton-j reads these by their count, and takes the rest for further sections.
         (
             0,
@@ -393,6 +396,61 @@ fn what_cannot_be_read_has_the_smallest_limit() {
             ..mixed_site()
         };
         assert!(with_address.forwards(&[frame], usize::MAX));
+    }
+}
+
+#[test]
+fn a_body_that_cannot_be_followed_keeps_its_limit_unless_it_may_have_properties() {
+    let deep = (0..70).fold(NULL.to_vec(), |inner, _| wide(0xD0, 1, &inner));
+    for odd in [BARE_ARRAY, &deep, &described(0x24, &[NULL])] {
+        for (descriptor, passes) in [
+            (&b"Ss amqp:properties"[..], true),
+            (b"\0\x53\x73", false),
+            (b"\0\x80\0\0\0\0\0\0\0\x73", false),
+            (b"\0\xA3\x14amqp:properties:list", false),
+        ] {
+            let body = wide(0xD0, 2, &[odd, &binary(9_000)].concat());
+            let payload = [
+                &properties("roomy"),
+                &section(0x77, &body),
+                descriptor,
+                &data(9),
+            ]
+            .concat();
+            for piece in [1, 7, 19, 20, 1_000, usize::MAX] {
+                let forwards = mixed_site().forwards(&frames([&payload[..]]), piece);
+                assert_eq!(forwards, passes, "{} in {piece}", descriptor.escape_ascii());
+            }
+        }
+    }
+}
+
+/// Until the broker has named itself, `$cbs` may be an ordinary address with the limit of all others.
+#[test]
+fn a_namesake_or_an_ambiguous_target_waits_for_the_brokers_open() {
+    let to = |address, handle| {
+        let target = node(Some(address));
+        attach(
+            CLIENT,
+            &Attach {
+                target,
+                ..link("x", handle, Role::Sender)
+            },
+        )
+    };
+    for (first, second) in [
+        (to("$cbs", Handle(5)), to("queue", Handle(6))),
+        (Vec::new(), hiding::attach_with(BARE_ARRAY, "$cbs", 0)),
+    ] {
+        let mut raw = Raw {
+            gate: limits::under(&[]),
+        };
+        raw.passes(
+            Client,
+            &[hello(None, None), begin(CLIENT, None, 100), first].concat(),
+        );
+        raw.is_kept(Client, &second);
+        assert!(raw.gate.waits(Client));
     }
 }
 
