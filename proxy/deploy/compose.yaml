@@ -10,8 +10,6 @@ services:
       - --limits-file=/limits/limits
       - --reload-interval=10s
       - --state-dir=/state
-      # No other instance takes over the clients, so a restart should be short.
-      - --linger=1s
     ports:
       # Only for this host. Require passwords before you change this to "1883:1883".
       - "127.0.0.1:1883:1883"

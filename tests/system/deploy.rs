@@ -235,11 +235,9 @@ fn systemd_accepts_the_unit_and_its_reload_fails_for_a_faulty_file() {
         fs::write(folder.path().join("limits"), limits).unwrap();
         let output = Command::new("sh").args(["-c", &script]).output().unwrap();
         assert_eq!(output.status.code(), Some(code), "{output:?}");
-        // A restart leaves the port closed for the sum of both.
+        // A restart leaves the port closed for that time.
         let flags = String::from_utf8(output.stdout).unwrap();
-        for flag in ["--drain-timeout 0s\n", "--linger 1s\n"] {
-            assert_eq!(flags.contains(flag), code == 0, "{flags}");
-        }
+        assert_eq!(flags.contains("--drain-timeout 0s\n"), code == 0, "{flags}");
     }
 }
 

@@ -39,7 +39,7 @@ class Library:
         return {
             "Python": [str(python), "-B", str(DRIVERS / "driver.py"), module],
             "Node.js": ["env", f"NODE_PATH={modules}", "node", str(DRIVERS / "driver.js"), module],
-            "PHP": ["php", "-d", f"include_path={php / 'usr/share/php'}", str(DRIVERS / "driver.php")],
+            "PHP": ["php", "-d", f"include_path={php / 'usr/share/php'}", str(DRIVERS / "driver.php"), module],
             "Java": [str(JAVA), "Driver", module],
             "Go": [str(ROOT / "target/test-go/driver"), module],
         }[self.language]
@@ -81,6 +81,7 @@ LIBRARIES = [
     DEVICES,
     # It has no driver, because its one scenario starts it as a script does.
     Library("mosquitto_pub", MQTT, "C"),
+    Library("rabbitmq-c", AMQP_091, "PHP"),
     Library("Paho Java", MQTT, "Java"),
     Library("Paho Java 5", MQTT, "Java"),
     Library("HiveMQ 5", MQTT, "Java"),

@@ -35,7 +35,7 @@ TRANSACTORS = ["pika", "aio-pika", "py-amqp", "php-amqplib"]
 AMQP_CLIENTS = [*TRANSACTORS, "amqplib", "Proton", "rhea"]
 CLIENTS = MQTT_CLIENTS + AMQP_CLIENTS
 JAVA_AND_GO = ["Paho Java", "Paho Java 5", "HiveMQ 5", "paho.golang 5", "amqp091-go", "Qpid JMS"]
-SENDERS = [*CLIENTS, *JAVA_AND_GO, "kombu", "Celery", "Spring Boot"]
+SENDERS = [*CLIENTS, *JAVA_AND_GO, "kombu", "Celery", "Spring Boot", "rabbitmq-c"]
 MAX_CONNECTIONS = 50
 LISTENER = "spring.rabbitmq.listener.simple"
 DETACH = "--on-oversize-for user:guest=detach"
@@ -109,6 +109,15 @@ def publish_and_exit(play: Play) -> None:
     client.call("close")
     client.process.kill()
     play.expect(["first", *large, "last"])
+
+
+def take_a_job_after_a_publish(play: Play) -> None:
+    """The library expects the answer to its basic.get. If another frame comes first, nobody gets the job."""
+    play.observer.send(play.inbox, ["job"], 100)
+    client = play.connect(acknowledged=False)
+    play.expect(play.send_large(client))
+    taken = client.call("take", play.inbox) or play.connect(acknowledged=False).call("take", play.inbox)
+    play.add(LOST, not taken)
 
 
 def retry_beside_an_exclusive_queue(play: Play) -> None:
@@ -752,6 +761,7 @@ SCENARIOS = [
     Scenario(publish_with_acknowledgements, SENDERS),
     Scenario(small_large_small, SENDERS),
     Scenario(publish_and_exit, SENDERS),
+    Scenario(take_a_job_after_a_publish, ["rabbitmq-c"]),
     Scenario(listener_with_confirms, ["Spring Boot"]),
     Scenario(workers_wait_for_confirms, ["aio-pika", "amqplib"]),
     Scenario(backlog_in_a_classic_queue, ["Spring Boot"]),

@@ -58,7 +58,7 @@ impl Shutdown {
         let lifecycle = &parts.shared.services.lifecycle;
         self.history = Some(Box::new(History {
             pauses: Pauses::default(),
-            waits: Waits::new(lifecycle.last_end()),
+            waits: Waits::new(lifecycle.last_end().max(Instant::now())),
         }));
         self.drain = Drain::begin(parts.shared.flags.drain_jobs);
         if self.drain == Drain::WatchesForJobs {

@@ -111,6 +111,7 @@ pub(super) fn amqp10_messages(heard: &[u8], said: &[u8]) -> Vec<Message> {
     let named_by_broker = BTreeSet::from_iter(answers.map(|attach| attach.name));
 
     let mut messages = Vec::new();
+    let mut aborted = BTreeSet::new();
     let mut links = BTreeMap::new();
     let mut payloads: BTreeMap<_, Vec<u8>> = BTreeMap::new();
     for (body, frame) in performatives(heard) {
@@ -122,8 +123,13 @@ pub(super) fn amqp10_messages(heard: &[u8], said: &[u8]) -> Vec<Message> {
             continue;
         };
         let at = (body.header.channel, transfer.handle);
+        // A broker may ignore an abort, but joins no frames of different deliveries.
+        if aborted.remove(&at) && transfer.delivery_id.is_some() {
+            payloads.remove(&at);
+        }
+        aborted.extend(transfer.aborted.then_some(at));
         (payloads.entry(at).or_default()).extend_from_slice(&frame[transfer.payload_at..]);
-        if transfer.more && !transfer.aborted {
+        if transfer.more {
             continue;
         }
 

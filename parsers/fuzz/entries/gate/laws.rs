@@ -87,7 +87,7 @@ pub(super) fn hold(dialect: &Dialect, depth: Depth, octets: &[u8]) {
     }
     // A dry run reads nothing after a login that is too long to follow. So it finds a wrong end of that frame only if
     // the frame arrives in one piece.
-    if dialect.passes_in_part && octets.has_passed_a_long_login() && frames.is_over() {
+    if dialect.passes_in_part && octets.has_passed_a_long_login() && frames.has_fault() {
         return;
     }
     let is_broken = dialect.passes_in_part && octets.is_over();
@@ -401,12 +401,16 @@ impl Outcome {
     /// Whether a dry run has forwarded a frame of the login that is over the limit for control frames.
     fn has_passed_a_long_login(&self) -> bool {
         let is_long = |it: &Report| matches!(it, Report::ControlOversize(_));
-        !self.has_seen_login && !self.is_over() && self.reports.iter().any(is_long)
+        !self.has_seen_login && !self.has_fault() && self.reports.iter().any(is_long)
     }
 
     /// Whether the connection has ended, or is about to end because of an error.
     fn is_over(&self) -> bool {
-        self.endings != [None, None] || self.reports.iter().any(is_fault)
+        self.endings != [None, None] || self.has_fault()
+    }
+
+    fn has_fault(&self) -> bool {
+        self.reports.iter().any(is_fault)
     }
 }
 
