@@ -97,6 +97,17 @@ scene_a_stop_during_an_upload_is_no_failure() {
     state_is inactive
 }
 
+scene_a_restart_does_not_wait_for_a_client_that_does_not_read() {
+    start_service
+    exec 3<>/dev/tcp/127.0.0.1/1884
+    printf '\x10\x0d\x00\x04MQTT\x04\x02\x00\x00\x00\x01i' >&3
+    timeout 60 head -c 4 <&3 >/dev/null
+    systemctl restart sizegate
+    eventually prints 'outcome="clean"' log
+    fails prints 'waited_for="client"' log
+    log --output short-precise
+}
+
 scene_the_service_returns_after_a_crash_and_after_an_exit_with_1() {
     start_service
     kill -KILL "$(property MainPID)"
