@@ -6,7 +6,7 @@
 use std::hash::{DefaultHasher, Hasher};
 use std::sync::Arc;
 
-use gate::{ControlExcess, Escalation, ShutdownCommand};
+use gate::{ControlExcess, Escalation, OwnChanges, ShutdownCommand};
 use policy::{AddressSyntax, Identity, Policy, VerdictKind};
 
 use super::addresses::Message;
@@ -111,9 +111,7 @@ pub(super) fn hold(dialect: &Dialect, depth: Depth, octets: &[u8]) {
     if !octets.has_waited && !whole.has_waited && !octets.has_looped {
         octets.assert_same(&whole, told, "at once");
         let is_over = octets.is_over() || octets.has_left(dialect);
-        // A method of AMQP 0-9-1 waits for the rest of its content header only if the two begin in one piece.
-        let waits_alike = octets.undecided == whole.undecided;
-        if !is_over && waits_alike && !(dialect.hurries)(&octets.said) {
+        if !is_over && !(dialect.hurries)(&octets.said) {
             let part = if is_silent {
                 <[u8]>::to_vec
             } else {
@@ -287,11 +285,13 @@ impl Outcome {
         outcome
     }
 
-    /// Removes what may depend on cuts, which needs a refusal: heartbeats, and the part of a frame that is cut off.
+    /// Removes what may depend on cuts, which needs a dropped message: heartbeats, and the part of a frame that is cut off.
     fn steadied(mut self, dialect: &Dialect) -> Self {
         let is_denial =
             |it: &Report| matches!(it, Report::Refused(it) if it.verdict == VerdictKind::Denied);
-        if dialect.unsteady_heartbeat.is_none() || !self.reports.iter().any(is_denial) {
+        let has_dropped =
+            self.reports.iter().any(is_denial) || self.meter.own != OwnChanges::default();
+        if dialect.unsteady_heartbeat.is_none() || !has_dropped {
             return self;
         }
         for side in SIDES {

@@ -133,8 +133,10 @@ impl Connection {
         };
 
         match self.judge(&incoming, recorder) {
-            // A method only waits for a content header within `--max-control-size`.
-            Err(Halt::NeedMore(bytes)) if bytes > self.guard.max_control_size() => {
+            // A method only waits for a content header within `--max-control-size`, and only if it may be refused.
+            Err(Halt::NeedMore(bytes))
+                if bytes > self.guard.max_control_size() || !self.guard.may_refuse(from) =>
+            {
                 self.hold(from, channel, input, len)
             }
             fate => self.content_is_due(from, channel, fate?, len),
