@@ -32,6 +32,8 @@ pub struct Connect<'a> {
     pub credentials: Credentials<'a>,
     /// The Keep Alive in seconds (MQTT 5.0 §3.1.2.10).
     pub keep_alive: u16,
+    /// Whether the broker keeps the client's unacknowledged deliveries for its next connection.
+    pub keeps_session: bool,
     /// The message that the broker publishes if the connection breaks.
     pub will: Option<Will<'a>>,
     /// The largest packet that the client accepts, in bytes; `None` means no limit.
@@ -205,6 +207,7 @@ fn fields(version: Version, body: &[u8]) -> Field<'_, Connect<'_>> {
     let mut connect = Connect {
         credentials: Credentials::Password(password.unwrap_or_default()),
         keep_alive,
+        keeps_session: version == Version::V3 && flags & CLEAN_SESSION == 0,
         client_id,
         user_name: user_name.map(|(_, name)| name),
         will,
@@ -217,6 +220,7 @@ fn fields(version: Version, body: &[u8]) -> Field<'_, Connect<'_>> {
         match property.identifier {
             MAXIMUM_PACKET_SIZE => connect.maximum_packet_size = Some(number),
             REQUEST_PROBLEM_INFORMATION => connect.request_problem_information = number != 0,
+            SESSION_EXPIRY => connect.keeps_session = number >= MIN_KEPT,
             AUTHENTICATION_METHOD => connect.credentials = Credentials::Method,
             TOPIC_ALIAS_MAXIMUM => connect.topic_alias_maximum = number as u16,
             _ => {}
@@ -250,8 +254,13 @@ fn properties(version: Version, input: &[u8]) -> Field<'_, &[u8]> {
 const NAME_OF_3_1: &[u8] = b"\0\x06MQIsdp";
 const NAMES: [&[u8]; 2] = [b"\0\x04MQTT", NAME_OF_3_1];
 
+/// The seconds of a session that outlasts a reconnect.
+const MIN_KEPT: u32 = 60;
+
+const SESSION_EXPIRY: usize = 0x11;
 const AUTHENTICATION_METHOD: usize = 0x15;
 const USER_NAME: u8 = 0x80;
 const PASSWORD: u8 = 0x40;
 const WILL: u8 = 0x04;
+const CLEAN_SESSION: u8 = 0x02;
 const WILL_QOS: u8 = 0x18;

@@ -200,10 +200,14 @@ mod calls {
             received: u64_at(&info, TCPI_BYTES_RECEIVED),
             data_segments: u32_at(&info, TCPI_DATA_SEGS_IN),
             since_data: Duration::from_millis(u32_at(&info, TCPI_LAST_DATA_RECV).into()),
-            // The timeout doubles with each attempt, so it is about the sum of the earlier ones.
+            // The timeout doubles with each attempt, so it is about the sum of the earlier ones. It stops doubling while a
+            // router or ARP reports that the host is unreachable.
             unanswered: match info[TCPI_RETRANSMITS] {
                 0 => Duration::ZERO,
-                _ => Duration::from_micros(u32_at(&info, TCPI_RTO).into()),
+                attempts => {
+                    let undoubled = u32::from(attempts.saturating_sub(info[TCPI_BACKOFF]));
+                    Duration::from_micros(u32_at(&info, TCPI_RTO).into()) * (1 + undoubled)
+                }
             },
         }
     }
@@ -243,6 +247,7 @@ mod calls {
 
     // The offsets of fields in `struct tcp_info` of linux/tcp.h. `TcpInfo` has those of Linux 4.6.
     const TCPI_RETRANSMITS: usize = 2;
+    const TCPI_BACKOFF: usize = 4;
     const TCPI_RTO: usize = 8;
     const TCPI_UNACKED: usize = 24;
     const TCPI_LAST_DATA_RECV: usize = 52;

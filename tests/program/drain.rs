@@ -7,8 +7,8 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::support::mqtt::{Version, sized_publish};
 use crate::support::{
-    Conversation, Peer, amqp10, amqp091, expect_quiet, field, free_port, message, pass, program,
-    wait_for,
+    Conversation, From, Peer, amqp10, amqp091, expect_quiet, field, free_port, message, pass,
+    program, wait_for,
 };
 
 #[test]
@@ -38,12 +38,19 @@ fn a_shutdown_does_not_wait_for_clients_that_do_not_read() {
         clients.push(client);
         broker
     });
+    // Its broker would send these deliveries again.
+    let persistent = b"\x10\x0D\0\x04MQTT\x04\0\0\x3C\0\x01p".to_vec();
+    let backlog = sized_publish(Version::V311, 1, "t", 100).repeat(3);
+    let answer = [&Version::V311.connack()[..], &backlog].concat();
+    let (_subscriber, broker) =
+        conversation.play(&[(From::Client, persistent), (From::Broker, answer)]);
+
     let unread = sized_publish(Version::V5, 0, "t", 100);
     brokers[0].send(&unread);
     wait_for("the delivery", || clients[0].socket().peek(&mut [0]).ok());
 
     begin_shutdown(&conversation);
-    for mut broker in brokers {
+    for mut broker in brokers.into_iter().chain(broker) {
         broker.end();
         broker.read_to_the_end();
     }
@@ -56,11 +63,10 @@ fn a_shutdown_does_not_wait_for_clients_that_do_not_read() {
 #[test]
 #[cfg(target_os = "linux")]
 fn a_shutdown_waits_for_a_subscriber_with_a_backlog_and_names_it() {
-    let mut conversation = Conversation::start(&["--linger", "1h"]);
+    let mut conversation = Conversation::start(&["--linger", "2s"]);
     let (mut client, mut broker) = conversation.client(Version::V5, "slow");
     let backlog = sized_publish(Version::V5, 1, "t", 100).repeat(3);
     pass(&mut broker, &mut client, &backlog, "the backlog");
-    pass(&mut client, &mut broker, b"\x40\x02\0\x01", "a PUBACK");
     begin_shutdown(&conversation);
     broker.expect_gone("the end without DISCONNECT");
     drop(broker);
@@ -68,6 +74,7 @@ fn a_shutdown_waits_for_a_subscriber_with_a_backlog_and_names_it() {
     let line = conversation.sidecar.nth_line("shutdown delayed", 1);
     let named = ["client", "waited_for"].map(|name| field(&line, name));
     assert_eq!(named, ["slow", "client"]);
+    assert!(line["waited_seconds"].as_f64() >= Some(2.0), "{line}");
     assert_eq!(conversation.sidecar.wait().code(), Some(0));
 }
 

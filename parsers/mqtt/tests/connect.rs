@@ -33,6 +33,7 @@ fn a_connect_has_a_client_id_a_will_and_properties() {
             payload_len: 4,
         }),
         maximum_packet_size: Some(65_536),
+        keeps_session: false,
         request_problem_information: false,
         topic_alias_maximum: 0,
     };

@@ -43,8 +43,8 @@ pub enum JobScope {
 pub struct ConsumerStatus {
     /// Whether the client is known to hold a delivery that it has not acknowledged.
     pub has_open_jobs: bool,
-    /// Whether it holds such a delivery of MQTT, which is no job.
-    pub has_open_deliveries: bool,
+    /// Whether it has yet to acknowledge several deliveries of MQTT, which are no jobs, and which the broker will forget.
+    pub has_backlog: bool,
     /// Whether it has ever got jobs, or has asked for some.
     pub has_had_jobs: bool,
     /// Whether the client holds or expects jobs from a queue that is not known to end with the connection.
@@ -64,7 +64,7 @@ pub struct ConsumerStatus {
 impl ConsumerStatus {
     /// Whether the client has yet to handle deliveries that may be lost with its connection.
     pub fn holds_last_copies(&self) -> bool {
-        self.has_open_deliveries || self.has_open_jobs && !self.is_worker
+        self.has_backlog || self.has_open_jobs && !self.is_worker
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! The ports are closed during a shutdown, and many idle clients read their socket only much later. An open socket does
 //! two things for such a client: its output is resent, and its writes do not fail. So the wait ends once its host has all
-//! output, unless the client is still writing, and would drop something after a failed write.
+//! output, unless the client may write again, and would drop something if that failed.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ pub(super) struct LastClient {
 }
 
 impl LastClient {
-    /// When the wait can be over at the earliest; none if the system cannot tell.
+    /// When the wait can be over at the earliest; none if it takes all of `--linger`.
     pub(super) fn release_at(&self, linger: Duration, now: Instant) -> Option<Instant> {
         let socket = self.socket;
         if socket.received == 0 {
@@ -38,17 +38,9 @@ impl LastClient {
         if !self.has_output && !socket.has_delivered() {
             return Some(now + MIN_PAUSE.max((now - self.began) / 4));
         }
-        if !self.is_behind {
-            return Some(now);
-        }
-
-        let quiet_at = now + MAX_SILENCE.saturating_sub(socket.since_data);
-        Some(quiet_at.max(self.began + FIRST_ANSWER))
+        // A handler may take seconds for one delivery, so a silence does not show that the client is done.
+        (!self.is_behind).then_some(now)
     }
 }
 
-/// A client that has sent nothing for this long is not working through its backlog.
-const MAX_SILENCE: Duration = Duration::from_secs(1);
-/// The time for a client to acknowledge the first delivery of a backlog that has only just arrived.
-const FIRST_ANSWER: Duration = Duration::from_millis(200);
 const MIN_PAUSE: Duration = Duration::from_millis(10);

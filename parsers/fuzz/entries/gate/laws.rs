@@ -237,8 +237,9 @@ impl Outcome {
                         };
                         let (piece, behind) = rest.split_at(len);
                         rest = behind;
+                        has_waited |= gate.undecided(side.other()) > 0;
                         gate.feed(*side, piece);
-                        has_waited |= gate.waits(*side) || gate.undecided(side.other()) > 0;
+                        has_waited |= gate.waits(*side);
                         let undecided = gate.undecided(*side);
                         assert!(
                             undecided <= most_awaited || gate.waits(*side),

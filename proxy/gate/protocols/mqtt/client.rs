@@ -24,6 +24,8 @@ pub(super) struct Client {
     pub(super) takes_reasons: bool,
     /// Whether its Will shows it to be a mosquitto bridge.
     pub(super) is_bridge: bool,
+    /// See [`Connect::keeps_session`].
+    pub(super) keeps_session: bool,
     /// Shows whether two logins have the same password; none for the enhanced authentication of MQTT 5.0.
     pub(super) password_hash: Option<u32>,
 }
@@ -48,6 +50,7 @@ impl Client {
                 .maximum_packet_size
                 .map(|size| Box::new(Limit::new(ByteSize(size.into()), OWN_MAXIMUM))),
             is_bridge: mosquitto::is_bridge(connect),
+            keeps_session: connect.keeps_session,
             takes_reasons: version == Version::V5 && connect.request_problem_information,
         }
     }
@@ -55,6 +58,7 @@ impl Client {
     /// A client with a CONNECT that cannot be read.
     pub(super) fn unread(version: Version) -> Self {
         Self {
+            keeps_session: false,
             version,
             maximum_packet_size: u32::MAX,
             own_limit: None,

@@ -52,8 +52,10 @@ impl EndHandler for Connection {
     }
 
     fn consumer_status(&self) -> ConsumerStatus {
+        let keeps_session = self.client.as_ref().is_some_and(|it| it.keeps_session);
         ConsumerStatus {
-            has_open_deliveries: self.open_deliveries > 0,
+            // The first write to a closed socket still succeeds, so a single delivery is safe.
+            has_backlog: self.open_deliveries > 1 && !keeps_session,
             ..ConsumerStatus::default()
         }
     }

@@ -77,9 +77,7 @@ fn a_shutdown_waits_for_a_client_only_while_that_can_save_something() {
         (&drain, "radio off", 5_000),
         (&drain, "radio off for long", 0),
         (&arrived, "radio off", 0),
-        (&refusal, "", 200),
-        (&refusal, "writing", 3_000),
-        (&drain, "writing", 0),
+        (&refusal, "", 5_000),
     ] {
         let step = first_step(events, words);
         assert_eq!(step, Some((Expired, expected)), "{events:?}: {words}");
@@ -126,14 +124,9 @@ impl SocketView for Sockets<'_> {
         };
         let is_on_its_way =
             self.words.contains("radio off") || self.words.contains("distant") && self.millis < 300;
-        let silence = match self.words.contains("writing") {
-            true => self.millis.saturating_sub(2_000),
-            false => 60_000,
-        };
         TcpStatus {
             unsent,
             segments_in_flight: is_on_its_way.into(),
-            since_data: Duration::from_millis(silence),
             unanswered: LINGER * self.words.contains("for long").into(),
             received: (!self.words.contains("unknown system")).into(),
             ..TcpStatus::default()
