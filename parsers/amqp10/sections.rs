@@ -30,6 +30,8 @@ pub struct SectionWalk {
     started: Vec<u8>,
     /// Whether the walk has lost its way behind the first address. `started` then has the last bytes that were searched.
     is_lost: bool,
+    /// See [`SectionWalk::distrust`].
+    is_distrusted: bool,
 }
 
 #[derive(Debug)]
@@ -66,7 +68,13 @@ impl SectionWalk {
             skippable: 0,
             started: Vec::new(),
             is_lost: false,
+            is_distrusted: false,
         }
+    }
+
+    /// Makes the next read report [`Destination::Unread`], because its bytes may begin another message.
+    pub fn distrust(&mut self) {
+        self.is_distrusted = true;
     }
 
     /// Reads the next bytes of the payload, until `found` breaks.
@@ -78,6 +86,10 @@ impl SectionWalk {
         mut input: &[u8],
         mut found: impl FnMut(Destination<'_>) -> ControlFlow<B>,
     ) -> ControlFlow<B> {
+        if std::mem::take(&mut self.is_distrusted) {
+            (self.started, self.skippable) = (Vec::new(), u64::MAX);
+            return found(Destination::Unread);
+        }
         loop {
             let skipped = self.skip(input.len() as u64);
             input = input.get(skipped as usize..).unwrap_or_default();

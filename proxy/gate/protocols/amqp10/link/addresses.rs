@@ -98,6 +98,10 @@ impl Link {
         let Some(mut delivery) = self.current.take_if(|it| it.is_searched()) else {
             return Ok(());
         };
+        // For a broker that honours the abort, this frame begins a message with an address of its own.
+        if delivery.may_have_ended() {
+            self.search().sections.distrust();
+        }
         // The first address of a well-formed message must not cost the connection.
         let head_len = match self.search().awaits_first {
             true => head_ceiling(incoming, guard),
