@@ -31,10 +31,10 @@ mod tests;
 use std::sync::Arc;
 
 pub use analysis::{
-    Choice, Comparison, Difference, Effect, Explanation, KeeperRule, Lowering, Origin, PartlyKnown,
-    Question, RuleList, RuleReach, RulesInForce, ShadowedRule, Surplus, UnitedRule, WhyNot,
-    differences, explain_action, explain_excess, explain_quotas, lifted_quotas, mistake,
-    shadowed_ids, shadowed_rules, united,
+    Choice, Comparison, Difference, Effect, Explanation, KeeperRule, Lowering, NotedNames, Origin,
+    PartlyKnown, Question, RuleList, RuleReach, RulesInForce, Selection, ShadowedRule, Surplus,
+    UnitedRule, WhyNot, differences, explain_action, explain_excess, explain_quotas, fold_case,
+    lifted_quotas, mistake, shadowed_ids, shadowed_rules, united,
 };
 pub use decide::client_rules::{Alias, ClientNames, ClientRule};
 pub use decide::denials::Denials;

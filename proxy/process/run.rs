@@ -223,6 +223,7 @@ impl Sidecar {
         spawn(&shared.services, self.files.run(reload_signal, services()));
         spawn(&shared.services, services().keep_time());
         if let Some(state) = state.clone() {
+            spawn(&shared.services, Arc::clone(&state).keep_records());
             spawn(&shared.services, state.keep());
         }
         if let Some(limit) = self.memory_limit {
@@ -261,20 +262,30 @@ impl Sidecar {
             );
         }
 
+        // Otherwise `suggest`, `plan` and a search could miss the earlier sizes and records right after a start.
+        let loaded = || {
+            let state = state.clone();
+            async move {
+                if let Some(state) = state {
+                    state.wait_for_load().await;
+                }
+            }
+        };
         if let Some(socket) = self.live_listener {
             let listener = TcpListener::from_std(socket).map_err(RunError::Runtime)?;
-            spawn(&shared.services, page::serve_facts(listener, facts.clone()));
+            let (loaded, answers) = (loaded(), page::serve_facts(listener, facts.clone()));
+            spawn(&shared.services, async move {
+                loaded.await;
+                answers.await
+            });
         }
 
         if let Some(listener) = self.top_listener {
             let user = rustix::process::geteuid().as_raw();
             let answers = live::socket::serve_site(listener, user, facts, self.site);
-            let state = state.clone();
+            let loaded = loaded();
             spawn(&shared.services, async move {
-                // Otherwise `suggest` and `plan` could miss the earlier sizes right after a start.
-                if let Some(state) = state {
-                    state.wait_for_load().await;
-                }
+                loaded.await;
                 answers.await
             });
         }

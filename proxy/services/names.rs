@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 use std::net::{IpAddr, SocketAddr};
 
-use gate::{RefusedIds, find_signature};
+use gate::find_signature;
 use policy::{Identity, KindSet, MARK, SelectorKind};
 
 /// The fields that identify a connection.
@@ -66,6 +66,12 @@ impl ClientKey {
             ip: (!has_name).then_some(peer),
         }
     }
+
+    /// Whether both have the same user. A client without a user name counts as a user of its own.
+    pub(crate) fn has_user_of(&self, other: &Self) -> bool {
+        self == other
+            || self.user.is_some() && (&self.user, &self.vhost) == (&other.user, &other.vhost)
+    }
 }
 
 /// The virtual host, user, group and client id for the log. Until the broker has accepted the client,
@@ -117,13 +123,19 @@ pub(crate) fn stable_hash(names: &[&str]) -> u64 {
     })
 }
 
-/// The ids of a message, each [`bounded`].
-pub(crate) fn bounded_ids(ids: &RefusedIds) -> RefusedIds {
-    let bound = |id: &Option<String>| id.as_deref().map(|id| bounded(id).into_owned());
-    RefusedIds {
-        message_id: bound(&ids.message_id),
-        correlation_id: bound(&ids.correlation_id),
+/// A [`bounded`] text with the characters that the log has replaced with their numbers.
+pub(crate) fn as_sent(text: &str) -> Cow<'_, str> {
+    let mut pieces = text.split("<U+");
+    let mut sent = Cow::Borrowed(pieces.next().unwrap_or_default());
+    for piece in pieces {
+        let replaced = piece.split_once('>').and_then(|(number, rest)| {
+            let character = char::from_u32(u32::from_str_radix(number, 16).ok()?)?;
+            is_deceptive(character).then(|| format!("{character}{rest}"))
+        });
+        sent.to_mut()
+            .push_str(&replaced.unwrap_or_else(|| format!("<U+{piece}")));
     }
+    sent
 }
 
 /// Whether a [`bounded`] text may differ from the peer's own.

@@ -173,7 +173,7 @@ fn a_guess_leads_to_the_right_form_and_an_error_names_the_wrong_argument() {
 }
 
 #[test]
-fn a_malformed_address_is_named_and_exits_with_1() {
+fn a_malformed_address_is_named_and_is_a_usage_error() {
     for words in [
         &["suggest", ""][..],
         &["top", "clients"],
@@ -185,6 +185,6 @@ fn a_malformed_address_is_named_and_exits_with_1() {
             text.contains(&format!("{:?}", words.last().unwrap())),
             "{text}"
         );
-        assert_eq!(output.status.code(), Some(1), "{words:?}");
+        assert_eq!(output.status.code(), Some(64), "{words:?}");
     }
 }

@@ -159,12 +159,7 @@ fn without_that_flag_and_without_heartbeats_a_worker_is_probed_but_a_device_is_n
     device.send(connect);
     let mut broker = conversation.broker.accept();
     broker.expect(connect, "a CONNECT with a Keep Alive of 0");
-    pass(
-        &mut broker,
-        &mut device,
-        &Version::V311.connack(),
-        "CONNACK",
-    );
+    pass(&mut broker, &mut device, Version::V311.connack(), "CONNACK");
     // Its last segment acknowledges all, so that no other timer hides that of the probes.
     pass(&mut device, &mut broker, b"\xC0\0", "a PINGREQ");
 

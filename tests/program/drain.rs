@@ -41,7 +41,7 @@ fn a_shutdown_does_not_wait_for_clients_that_do_not_read() {
     // Its broker would send these deliveries again.
     let persistent = b"\x10\x0D\0\x04MQTT\x04\0\0\x3C\0\x01p".to_vec();
     let backlog = sized_publish(Version::V311, 1, "t", 100).repeat(3);
-    let answer = [&Version::V311.connack()[..], &backlog].concat();
+    let answer = [Version::V311.connack(), &backlog].concat();
     let (_subscriber, broker) =
         conversation.play(&[(From::Client, persistent), (From::Broker, answer)]);
 

@@ -527,6 +527,16 @@ fn ask(page: SocketAddr, method: &str, path: &str, host: &str) -> (u16, String, 
     (status, head.to_owned(), body.to_owned())
 }
 
+/// The body of a path below `--live`. HTTP/1.0 has no chunks.
+pub(crate) fn page(node: &Conversation, path: &str) -> String {
+    let mut stream =
+        TcpStream::connect(field(&node.sidecar.nth_line("listening", 1), "live")).unwrap();
+    write!(stream, "GET {path} HTTP/1.0\r\nHost: localhost\r\n\r\n").unwrap();
+    let answer = std::io::read_to_string(stream).unwrap();
+    assert!(answer.starts_with("HTTP/1.0 200"), "{answer}");
+    answer.split_once("\r\n\r\n").unwrap().1.to_owned()
+}
+
 #[test]
 fn the_live_page_answers_only_get_requests_to_an_address() {
     let conversation = Conversation::start(&["--live", "127.0.0.1:0"]);

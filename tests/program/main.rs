@@ -34,12 +34,16 @@ mod failover;
 #[cfg(target_os = "linux")]
 mod faults;
 mod hints;
+#[cfg(target_os = "linux")]
+mod journal;
 mod layers;
 mod limits;
 mod limits_file;
 mod live;
 mod local_user;
 mod log;
+#[cfg(target_os = "linux")]
+mod losses;
 mod manifests;
 #[cfg(target_os = "linux")]
 mod memory;
@@ -59,6 +63,8 @@ mod refusals;
 mod released;
 mod rule_metrics;
 mod rules;
+#[cfg(target_os = "linux")]
+mod search_agrees;
 #[cfg(target_os = "linux")]
 mod service;
 #[cfg(target_os = "linux")]

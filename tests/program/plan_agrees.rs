@@ -145,7 +145,7 @@ const DIRECT: Route<'_> = Route {
     selectors: &[],
 };
 
-fn mqtt_login(user: Option<&str>, password: Option<&str>) -> Vec<(From, Vec<u8>)> {
+pub(crate) fn mqtt_login(user: Option<&str>, password: Option<&str>) -> Vec<(From, Vec<u8>)> {
     let connect = Connect {
         user,
         password,

@@ -97,7 +97,7 @@ fn each_further_recipe_for_the_service_keeps_a_restart_short() {
         assert!(!recipes.is_empty(), "{page}");
         for recipe in recipes {
             let flags = recipe.replace('=', " ");
-            assert!(flags.contains("--linger 1s"), "{recipe}");
+            assert!(!flags.contains("--linger"), "{recipe}");
             assert!(!flags.contains("--drain-timeout"), "{recipe}");
         }
     }

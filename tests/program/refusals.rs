@@ -1,20 +1,19 @@
-//! `sizegate refusals`, and the records in the state folder.
+//! `sizegate refusals`.
 
-use std::fs;
 use std::path::Path;
 
 use serde_json::Value;
 
 use crate::refusal_names;
-use crate::snapshot::printed;
+use crate::snapshot::{printed, run};
 use crate::support::{Conversation, field};
 
-fn refuse(node: &Conversation, ids: &[String]) {
+pub(crate) fn refuse(node: &Conversation, ids: &[String]) {
     refusal_names::refuse(node, ids);
     node.sidecar.nth_line("message refused", ids.len());
 }
 
-fn listed(node: &Conversation, flags: &[&str]) -> String {
+pub(crate) fn listed(node: &Conversation, flags: &[&str]) -> String {
     let listen = node.sidecar.listen().to_string();
     printed(Path::new("."), &[&["refusals", &listen], flags].concat())
 }
@@ -22,11 +21,6 @@ fn listed(node: &Conversation, flags: &[&str]) -> String {
 pub(crate) fn records(node: &Conversation, filter: &str) -> Vec<Value> {
     let text = listed(node, &["--json", &format!("--filter={filter} ")]);
     Vec::from_iter(text.lines().map(|it| serde_json::from_str(it).unwrap()))
-}
-
-fn stop(node: &mut Conversation) {
-    node.sidecar.signal("TERM");
-    node.sidecar.wait();
 }
 
 #[test]
@@ -85,43 +79,76 @@ fn the_table_keeps_a_peer_s_text_harmless_and_says_since_when_it_is_complete() {
 }
 
 #[test]
-fn records_survive_a_restart() {
-    let folder = tempfile::tempdir().unwrap();
-    let flags = [LIMIT, &format!("--state-dir={}", folder.path().display())];
-    let stored = include_str!("released/state/refusals-version-1.jsonl");
-    fs::write(folder.path().join("refusals.jsonl"), stored).unwrap();
-
-    let mut node = Conversation::start(&flags);
-    refuse(&node, &["second".to_owned()]);
-    let before = records(&node, "");
-    assert_eq!(
-        before[1],
-        serde_json::from_str::<Value>(stored.lines().nth(1).unwrap()).unwrap()
+fn plain_text_finds_an_id_as_it_was_sent_and_a_field_as_the_log_shows_it() {
+    let node = Conversation::start(&["--limit=vhost:prod,user:alice=1000"]);
+    let ids = [
+        "order-4711",
+        "order-47110",
+        "می\u{200C}خواهم",
+        "a \"b\", c",
+        "user:7",
+    ];
+    refuse(&node, &ids.map(str::to_owned));
+    for (filter, count) in [
+        ("message_id=\"order-4711\"", 1),
+        ("\"message_id\":\"order-4711\"", 1),
+        ("user=\"alice\" message_id=\"a \\\"b\\\", c\"", 1),
+        ("correlation_id=\"order-4711\"", 0),
+        ("می\u{200C}خواهم", 1),
+        ("می<U+200C>خواهم", 1),
+        ("user:7", 1),
+        ("order-*0", 1),
+        ("--limit vhost:prod,user:alice=1000", 5),
+        ("vhost:prod,user:alice=1000", 5),
+        ("rule=\"--limit vhost:prod,user:alice=1000\"", 5),
+        ("limit", 0),
+    ] {
+        assert_eq!(records(&node, filter).len(), count, "{filter}");
+        let text = listed(&node, &[&format!("--filter={filter}")]);
+        assert!(!text.contains("exactly"), "{text}");
+    }
+    assert!(
+        listed(&node, &["--filter=order-471"]).starts_with("No record has exactly \"order-471\".")
     );
-    stop(&mut node);
-
-    let node = Conversation::start(&flags);
-    assert_eq!(records(&node, ""), before);
-    assert!(listed(&node, &[]).contains("complete since 2027-01-08T09:00:00Z."));
 }
 
 #[test]
-fn a_damaged_file_of_records_is_kept_and_harms_neither_clients_nor_sizes() {
+fn since_leaves_out_the_older_records() {
     let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("refusals.jsonl");
-    fs::write(&file, "{").unwrap();
+    let stored = include_str!("released/state/refusals-version-1.jsonl");
+    std::fs::write(
+        folder.path().join("refusals.jsonl"),
+        stored.replace("2027-", "2020-"),
+    )
+    .unwrap();
+    let node = Conversation::start(&[LIMIT, &format!("--state-dir={}", folder.path().display())]);
+    assert!(listed(&node, &["--since=1h"]).starts_with("No refusal is recorded in the last 1h."));
 
-    let flag = format!("--state-dir={}", folder.path().display());
-    let mut node = Conversation::start(&[LIMIT, &flag]);
-    let error = field(&node.sidecar.nth_line("state not saved", 1), "error");
-    assert!(error.starts_with("refusals.jsonl is no list"), "{error}");
-    refuse(&node, &["job".to_owned()]);
-    assert_eq!(records(&node, "job").len(), 1);
-
-    stop(&mut node);
-    assert_eq!(fs::read_to_string(file).unwrap(), "{");
-    let sizes = fs::read_to_string(folder.path().join("state.json")).unwrap();
-    assert!(sizes.contains("alice"));
+    refuse(&node, &["new".to_owned()]);
+    for (since, lines) in [("1h", 1), ("1000years", 2)] {
+        assert_eq!(
+            listed(&node, &["--json", "--since", since]).lines().count(),
+            lines
+        );
+    }
 }
 
-const LIMIT: &str = "--max-message-size=1000";
+#[test]
+fn a_bare_word_and_a_long_filter_are_usage_errors() {
+    let long = "a ".repeat(511);
+    for command in ["refusals", "top"] {
+        for (words, advice) in [
+            (&["order-4711"][..], "--filter"),
+            (&["--filter", &long], "at most 512 bytes"),
+        ] {
+            let output = run(Path::new("."), &[&[command], words].concat());
+            assert_eq!(output.status.code(), Some(64), "{output:?}");
+            assert!(
+                String::from_utf8_lossy(&output.stderr).contains(advice),
+                "{output:?}"
+            );
+        }
+    }
+}
+
+pub(crate) const LIMIT: &str = "--max-message-size=1000";

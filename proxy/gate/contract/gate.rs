@@ -4,7 +4,7 @@
 
 use std::time::Instant;
 
-use policy::RuleLabel;
+use policy::{ClientNames, RuleLabel};
 
 use super::{
     AcceptedVhost, ConsumedQueues, ConsumerStatus, Credentials, DropFacts, Ending, FrameKind,
@@ -96,6 +96,11 @@ pub trait Gate: Send {
 
     /// The limits of the client, once its names are known.
     fn limits(&self) -> Option<&Limits> {
+        None
+    }
+
+    /// All names by which those limits are found; none if the gate reads no frames. They may hold a secret.
+    fn judged_names(&self) -> Option<ClientNames<'_>> {
         None
     }
 

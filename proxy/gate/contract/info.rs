@@ -95,6 +95,8 @@ pub struct DropFacts {
     pub awaits_confirms: bool,
     /// The size of the client's largest lost message, if a limit might have refused it; otherwise 0.
     pub largest_oversized: u64,
+    /// The client's messages that are lost, as far as the gate has seen them among the dropped frames.
+    pub lost_messages: u64,
 }
 
 /// Shows whether a login comes from the client of an earlier connection.

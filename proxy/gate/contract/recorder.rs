@@ -42,8 +42,14 @@ pub trait Observer {
     /// Learns of a message of any size that is dropped because the client has sent it after its own close.
     fn sent_after_close(&mut self, address: Option<&str>);
 
+    /// Learns of forwarded messages of the client whose transaction sizegate lets the broker roll back.
+    fn rolled_back(&mut self, _messages: u64) {}
+
     /// Learns of pre-settled messages that are lost.
     fn not_accepted(&mut self, messages: NotAccepted);
+
+    /// Learns of the reason code of MQTT 5 with which the broker has refused a message.
+    fn refused_by_broker(&mut self, _code: u8) {}
 
     /// Learns of control data over `--max-control-size`.
     fn control_over_limit(&mut self, excess: ControlExcess);
@@ -201,9 +207,22 @@ impl<'a> Recorder<'a> {
         self.observer.sent_after_close(address);
     }
 
+    /// See [`Observer::rolled_back`].
+    #[cold]
+    pub(crate) fn rolled_back(&mut self, messages: u64) {
+        if messages > 0 {
+            self.observer.rolled_back(messages);
+        }
+    }
+
     #[cold]
     pub(crate) fn not_accepted(&mut self, messages: NotAccepted) {
         self.observer.not_accepted(messages);
+    }
+
+    #[cold]
+    pub(crate) fn refused_by_broker(&mut self, code: u8) {
+        self.observer.refused_by_broker(code);
     }
 
     #[cold]

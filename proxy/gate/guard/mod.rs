@@ -44,7 +44,7 @@ pub(crate) use self::login::Login;
 use self::login::LoginState;
 use self::names::Names;
 pub(crate) use self::open_numbers::{Jobs, OpenNumbers};
-use policy::{AddressSyntax, Mode, OnOversize, PolicyOptions};
+use policy::{AddressSyntax, ClientNames, Mode, OnOversize, PolicyOptions};
 
 use crate::contract::{
     AcceptedVhost, BrokerLimit, Ceiling, Ending, GateEvent, GateInfo, Hints, Identity, Limits,
@@ -219,13 +219,17 @@ impl Guard {
         self.names.verified().0
     }
 
+    pub(crate) fn judged_names(&self) -> ClientNames<'_> {
+        self.names.all(self.grammar.addresses)
+    }
+
     pub(crate) fn quota_names(&self) -> QuotaNames<'_> {
         let (given, other) = self.names.verified();
         QuotaNames {
             identities: [given].into_iter().chain(other).collect(),
             by_token: self.names.pooled(self.grammar.addresses),
             later_vhost: self.names.later_vhost(),
-            on_excess: (self.settings.policy).on_excess(&self.names.all(self.grammar.addresses)),
+            on_excess: (self.settings.policy).on_excess(&self.judged_names()),
             syntax: self.grammar.addresses,
             takes_over: self.grammar.takes_over,
         }

@@ -19,8 +19,8 @@ use crate::contract::{Side, Step};
 pub(crate) struct Leftover {
     len: u64,
     is_loss: bool,
-    /// The size of their message, as far as their frame shows it; otherwise 0.
-    message_size: u64,
+    /// The size of their message, if their frame shows it. That is `u64::MAX` if further frames have to show it.
+    message_size: Option<u64>,
 }
 
 impl Leftover {
@@ -28,15 +28,17 @@ impl Leftover {
     const UNREADABLE: Self = Self::lost(u64::MAX);
 
     pub(crate) const fn lost(len: u64) -> Self {
-        Self::lost_message(len, 0)
+        Self {
+            is_loss: true,
+            ..Self::harmless(len)
+        }
     }
 
     /// Lost bytes of a message that has this size.
     pub(crate) const fn lost_message(len: u64, message_size: u64) -> Self {
         Self {
-            len,
-            is_loss: true,
-            message_size,
+            message_size: Some(message_size),
+            ..Self::lost(len)
         }
     }
 
@@ -44,7 +46,7 @@ impl Leftover {
         Self {
             len,
             is_loss: false,
-            message_size: 0,
+            message_size: None,
         }
     }
 }
@@ -57,6 +59,7 @@ pub(super) struct Leftovers {
     /// The first bytes of a frame that were too few to read its head; at most [`MAX_HEAD`].
     head: Vec<u8>,
     largest_message: u64,
+    messages: u64,
 }
 
 /// Begins to follow the dropped bytes of a side, unless that has begun. `unfinished` is the rest of a step that the
@@ -111,6 +114,11 @@ impl Leftovers {
         self.largest_message
     }
 
+    /// The number of lost messages so far.
+    pub(super) fn messages(&self) -> u64 {
+        self.messages
+    }
+
     /// Moves past `len` bytes that begin with `seen`, and returns the loss. The bytes of a head count once it is
     /// complete.
     fn advance<P: FrameHandler>(
@@ -130,7 +138,10 @@ impl Leftovers {
                 if frame.is_loss {
                     lost += earlier;
                 }
-                self.largest_message = self.largest_message.max(frame.message_size);
+                if let Some(size) = frame.message_size {
+                    self.largest_message = self.largest_message.max(size);
+                    self.messages += u64::from(size != u64::MAX);
+                }
                 frame.len = frame.len.saturating_sub(earlier);
                 self.known.push_back(frame);
                 continue;

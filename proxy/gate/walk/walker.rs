@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use policy::RuleLabel;
+use policy::{ClientNames, RuleLabel};
 
 use super::{
     EndHandler, FrameHandler, PacedHandler, count_dropped, is_pending, leftovers, refresh, step,
@@ -167,11 +167,16 @@ impl<P: FrameHandler> Gate for P {
             may_acknowledge: guard.deliveries.has_jobs() || guard.is_unread(),
             settled_deliveries: guard.deliveries.settled().filter(|_| !guard.is_unread()),
             awaits_confirms: self.awaits_confirms(),
+            lost_messages: from_client.map_or(0, |leftovers| leftovers.messages()),
             largest_oversized: match guard.limits().is_some_and(is_allowed) {
                 true => 0,
                 false => largest,
             },
         }
+    }
+
+    fn judged_names(&self) -> Option<ClientNames<'_>> {
+        Some(self.guard().judged_names())
     }
 
     fn quota_names(&self) -> Option<QuotaNames<'_>> {

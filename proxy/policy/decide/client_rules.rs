@@ -193,7 +193,7 @@ impl Policy {
             .filter_map(|reading| rules.first_for(reading))
     }
 
-    pub(super) fn readings<'a>(
+    pub(crate) fn readings<'a>(
         &self,
         names: &ClientNames<'a>,
     ) -> impl Iterator<Item = Reading<'a>> {

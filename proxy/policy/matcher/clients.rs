@@ -291,7 +291,7 @@ impl KnownClient<'_> {
         &self.who
     }
 
-    pub(super) fn groups(&self) -> impl Iterator<Item = &GroupName> {
+    pub(crate) fn groups(&self) -> impl Iterator<Item = &GroupName> {
         self.members.iter().filter_map(|it| self.group(it))
     }
 

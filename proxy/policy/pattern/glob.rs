@@ -23,6 +23,11 @@ impl Glob {
         }
         Ok(Self { text })
     }
+
+    /// Whether it matches a whole text.
+    pub fn fits(&self, text: &str) -> bool {
+        self.matches(text.as_bytes())
+    }
 }
 
 impl fmt::Display for Glob {

@@ -17,6 +17,8 @@ pub enum OnOversize {
 
 /// The action on one message over its limit. In a dry run, the action that would have been taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(rename_all = "kebab-case"))]
 pub enum Action {
     /// The message was refused, and its sender was informed.
     Reject,

@@ -71,6 +71,8 @@ pub enum Verdict<'a> {
 
 /// The verdict on a message: the label of `sizegate_messages_total`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(rename_all = "kebab-case"))]
 pub enum VerdictKind {
     /// Within its limit.
     Allowed,

@@ -7,10 +7,13 @@ use std::net::IpAddr;
 
 /// The direction of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Direction {
     /// From the client to the broker.
+    #[cfg_attr(feature = "serde", serde(rename = "send"))]
     ToBroker,
     /// From the broker to the client.
+    #[cfg_attr(feature = "serde", serde(rename = "receive"))]
     ToClient,
 }
 

@@ -16,6 +16,7 @@ use crate::relay::pump::parts::ConnectionParts;
 use crate::relay::pump::timers::Deadline;
 use crate::relay::shutdown::Shutdown;
 use crate::relay::start::login::Login;
+use crate::services::telemetry::records::Cause;
 use crate::transport::Socket;
 
 /// Tells the closing machine what only both directions together show; returns whether they have to run again.
@@ -192,8 +193,12 @@ pub(in crate::relay) fn record_end<S: Socket>(
         parts.closing.is_done_with_broker() && !parts.directions.of(Side::Client).has_output();
 
     let ending = parts.closing.ending();
+    let mut cause = Cause::Disconnected;
     if let Some(pacer) = parts.directions.pacer() {
-        is_whole &= lost == 0 || !pacer.is_behind();
+        if pacer.is_behind() {
+            is_whole &= lost == 0;
+            cause = Cause::Backlog;
+        }
         pacer.end(lost, ending, &*parts.gate);
         for event in pacer.take_events() {
             parts.record.restrained(&event, &*parts.gate);
@@ -210,6 +215,8 @@ pub(in crate::relay) fn record_end<S: Socket>(
         .gate
         .finish(&mut Recorder::new(&mut meter, &mut parts.record));
     parts.record.add_turn(&meter, [0; 2], &mut *parts.gate);
+
+    parts.record.lost_at_end(cause, lost, &*parts.gate);
 
     if parts.closing.has_left(Side::Broker) {
         parts.record.broker_has_closed();

@@ -1,17 +1,22 @@
-//! The log lines about single messages and frames.
+//! The records and the log lines of single messages and frames.
 //!
 //! A line needs the client's names, and the gate can be asked for them only after its step. So the lines wait for the
 //! end of the turn.
 
-use gate::{ControlExcess, Gate, Hints, NotAccepted, Refusal, RefusalReason, Retry, Side};
-use policy::{Direction, Mode, RuleLabel, VerdictKind};
+use std::cell::OnceCell;
+use std::sync::Arc;
+
+use gate::{
+    ControlExcess, Escalation, Gate, Hints, NotAccepted, Refusal, RefusalReason, Retry, Side,
+};
+use policy::{Direction, Limits, Mode, RuleLabel, VerdictKind};
 use tokio::time::Instant;
 
 use crate::services::Services;
-use crate::services::names::{ConnectionFields, bounded};
+use crate::services::names::ConnectionFields;
+use crate::services::telemetry::records::{Cause, Event, Record, RecordedMessage, Sender};
 use crate::services::telemetry::{
-    self, ClosedBy, DroppedMessages, Incident, MessageLine, NearLimit, QuotaEvent, RefusalEvent,
-    RefusalRemarks, Restraint,
+    self, Incident, MessageLine, Milestone, NearLimit, QuotaEvent, Restraint,
 };
 use crate::services::traffic::ProblemKind;
 
@@ -24,8 +29,11 @@ pub(super) enum Unlogged {
     /// It gets no line, and only counts for the vhost of its client.
     NearLimit(NearLimit),
     Dropped(DroppedMessages),
-    /// Only a traced client has these.
+    /// So many messages of a transaction.
+    RolledBack(u64),
+    /// Only a traced client has these two.
     Permitted(MessageLine),
+    RefusedByBroker(u8),
     NotAccepted(NotAccepted),
     ControlOverLimit(ControlExcess),
     Malformed(Side, String),
@@ -33,16 +41,90 @@ pub(super) enum Unlogged {
     LargeTables(usize),
 }
 
-impl Unlogged {
-    pub(super) fn log(self, gate: &dyn Gate, services: &Services, fields: &ConnectionFields<'_>) {
-        let add = |event| _ = services.refusals.add(Instant::now(), fields, event);
-        let problems = services.traffic.problems();
+/// Messages that have arrived on a channel or link that was closed.
+#[derive(Debug)]
+pub(super) struct DroppedMessages {
+    closed_by: ClosedBy,
+    direction: Direction,
+    address: Option<String>,
+    messages: u64,
+}
 
-        match self {
-            Self::OverLimit(refusal, hints) => {
-                log_refusal(refusal, hints, 1, gate, services, fields)
-            }
-            Self::OverRate(refusal, hints, messages) => {
+/// Who has closed the channel or link of a dropped message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ClosedBy {
+    Sizegate,
+    Sender,
+}
+
+/// Writes the records and the lines of one turn.
+pub(super) struct Reporter<'a> {
+    gate: &'a dyn Gate,
+    services: &'a Services,
+    fields: &'a ConnectionFields<'a>,
+    sender: OnceCell<Arc<Sender>>,
+}
+
+impl<'a> Reporter<'a> {
+    pub(super) fn new(
+        gate: &'a dyn Gate,
+        services: &'a Services,
+        fields: &'a ConnectionFields<'a>,
+    ) -> Self {
+        Self {
+            gate,
+            services,
+            fields,
+            sender: OnceCell::new(),
+        }
+    }
+
+    /// Whether it has made a record.
+    pub(super) fn has_recorded(&self) -> bool {
+        self.sender.get().is_some()
+    }
+
+    pub(super) fn sender(&self) -> &Arc<Sender> {
+        self.sender.get_or_init(|| {
+            let sender = Sender::new(self.fields, self.gate.info().library);
+            Arc::new(match (self.gate.judged_names(), self.gate.limits()) {
+                (Some(names), Some(limits)) => {
+                    sender.judged_by(&names, &self.fields.identity, limits)
+                }
+                _ => sender,
+            })
+        })
+    }
+
+    /// Records the client's bytes that the end of its connection has cost.
+    pub(super) fn lost_at_end(&self, cause: Cause, bytes: u64) {
+        // The gate does not count a message whose first bytes it has forwarded. Other bytes may be pings, or garbage.
+        let counted = self.gate.drop_facts().lost_messages;
+        let messages = counted.max((cause == Cause::Backlog).into());
+        if messages > 0 {
+            let message = RecordedMessage {
+                lost_bytes: Some(bytes),
+                ..RecordedMessage::default()
+            };
+            self.add(
+                Event::of_loss(Direction::ToBroker, cause),
+                message,
+                messages,
+            );
+        }
+    }
+
+    pub(super) fn log(&self, unlogged: Unlogged) {
+        let (services, fields) = (self.services, self.fields);
+        let problems = services.traffic.problems();
+        let sent_to = |address| RecordedMessage {
+            address,
+            ..RecordedMessage::default()
+        };
+
+        match unlogged {
+            Unlogged::OverLimit(refusal, hints) => self.log_refusal(refusal, hints, 1),
+            Unlogged::OverRate(refusal, hints, messages) => {
                 let mode = match refusal.verdict {
                     VerdictKind::WouldDeny => Mode::DryRun,
                     VerdictKind::Allowed | VerdictKind::Denied => Mode::Enforce,
@@ -50,31 +132,110 @@ impl Unlogged {
                 let event =
                     QuotaEvent::new(Restraint::Refused(messages), refusal.rule.clone(), mode);
                 event.report(&services.metrics, &services.traffic, fields);
-                log_refusal(refusal, hints, messages, gate, services, fields)
+                self.log_refusal(refusal, hints, messages);
             }
-            Self::NearLimit(_) => {}
-            Self::Dropped(lost) => {
+            Unlogged::NearLimit(_) => {}
+            Unlogged::Dropped(lost) => {
                 problems.add_dropped(fields, lost.address.as_deref(), lost.messages);
-                add(RefusalEvent::Dropped(lost));
+                let event = Event {
+                    hint: Some(lost.closed_by.hint().to_owned()),
+                    ..Event::of_loss(lost.direction, Cause::Detached)
+                };
+                self.add(event, sent_to(lost.address), lost.messages);
             }
-            Self::Permitted(line) => line.log(fields),
-            Self::LargeTables(bytes) => telemetry::large_tables(fields, bytes),
-            Self::NotAccepted(lost) => {
+            Unlogged::RolledBack(messages) => {
+                let event = Event::of_loss(Direction::ToBroker, Cause::Rollback);
+                self.add(event, sent_to(None), messages);
+            }
+            Unlogged::Permitted(line) => line.log(fields),
+            Unlogged::RefusedByBroker(code) => Milestone::RefusedByBroker(code).log(fields),
+            Unlogged::LargeTables(bytes) => telemetry::large_tables(fields, bytes),
+            Unlogged::NotAccepted(lost) => {
+                let mut cause = Cause::NotAccepted;
                 if lost.outcome == "dropped" {
+                    cause = Cause::Detached;
                     problems.add_dropped(fields, lost.address.as_deref(), lost.messages);
                 }
-                add(RefusalEvent::NotAccepted(lost));
+                let event = Event {
+                    outcome: Some(lost.outcome.into()),
+                    ..Event::of_loss(Direction::ToBroker, cause)
+                };
+                self.add(event, sent_to(lost.address), lost.messages);
             }
-            Self::ControlOverLimit(it) => {
+            Unlogged::ControlOverLimit(it) => {
                 Incident::ControlOversize(it).report(&services.metrics, &services.traffic, fields)
             }
-            Self::Malformed(side, what) => Incident::Malformed(side, &what).report(
+            Unlogged::Malformed(side, what) => Incident::Malformed(side, &what).report(
                 &services.metrics,
                 &services.traffic,
                 fields,
             ),
         }
     }
+
+    /// Logs so many equal messages over their limit or their rate.
+    fn log_refusal(&self, refusal: Refusal, hints: Hints, messages: u64) {
+        let traced = is_traced(self.gate).then(|| refusal.clone());
+        let hint = self.hint(&refusal, hints);
+        let (event, mut message) = Event::of_refusal(refusal);
+        message.size_is_lower_bound = hints.is_lower_bound && message.size.is_some();
+        let event = Event {
+            hint,
+            rolls_back: hints.escalation == Some(Escalation::RollBack),
+            ..event
+        };
+
+        // Repeated refusals share a later warning, but a traced client needs a line for each message now.
+        if !self.add(event, message, messages)
+            && let Some(line) = traced.and_then(MessageLine::over_limit)
+        {
+            line.log(self.fields);
+        }
+    }
+
+    /// The advice for a refusal. It also lists a refusal that may go unnoticed as a problem.
+    fn hint(&self, refusal: &Refusal, hints: Hints) -> Option<String> {
+        let selector = || telemetry::selector_for(self.fields);
+        let warning = hints.warning(selector);
+        if let Some(warning) = &warning {
+            let problems = self.services.traffic.problems();
+            problems.add(ProblemKind::MissedRefusal, self.fields, warning);
+        }
+
+        let verified = || telemetry::verified_selector_for(self.fields);
+        let parts = [
+            (refusal.reason == RefusalReason::Rate(Retry::Never)).then(|| OVER_BURST.to_owned()),
+            hints.remedy.map(|remedy| remedy.hint(&verified())),
+            hints.escalation.map(|cause| cause.hint(&selector())),
+            warning,
+        ];
+        (parts.into_iter().flatten()).reduce(|one, other| format!("{one}; {other}"))
+    }
+
+    /// Returns whether the log has its line already.
+    fn add(&self, event: Event, message: RecordedMessage, messages: u64) -> bool {
+        let record = Record::new(self.sender(), event, message, messages);
+        self.services.refusals.add(Instant::now(), record)
+    }
+}
+
+impl ClosedBy {
+    fn hint(self) -> &'static str {
+        match self {
+            Self::Sizegate => {
+                "sizegate has closed this channel or link after a refusal; \
+                 if this repeats, the client has not noticed that, so restart it"
+            }
+            Self::Sender => {
+                "the client has closed this link or session itself, and no broker accepts a later message; \
+                 let it wait for the outcomes of its messages before it closes"
+            }
+        }
+    }
+}
+
+fn is_traced(gate: &dyn Gate) -> bool {
+    gate.limits().is_some_and(Limits::is_debugged)
 }
 
 /// Counts the oversized messages for their rules. Finding a rule's counter is costly, so consecutive ones share that.
@@ -137,52 +298,6 @@ pub(super) fn add_over_rate(lines: &mut Vec<Unlogged>, refusal: Refusal, hints: 
         }
     }
     lines.push(Unlogged::OverRate(refusal, hints, 1));
-}
-
-/// Logs so many equal messages over their limit or their rate.
-fn log_refusal(
-    refusal: Refusal,
-    hints: Hints,
-    messages: u64,
-    gate: &dyn Gate,
-    services: &Services,
-    fields: &ConnectionFields<'_>,
-) {
-    let limits = gate.limits();
-    let warning = hints.warning(|| telemetry::selector_for(fields));
-    if let Some(warning) = &warning {
-        let problems = services.traffic.problems();
-        problems.add(ProblemKind::MissedRefusal, fields, warning);
-    }
-
-    let verified = || telemetry::verified_selector_for(fields);
-    let remedy = hints.remedy.map(|remedy| remedy.hint(&verified()));
-    let selector = || telemetry::selector_for(fields);
-    let escalation = hints.escalation.map(|cause| cause.hint(&selector()));
-    let burst =
-        (refusal.reason == RefusalReason::Rate(Retry::Never)).then(|| OVER_BURST.to_owned());
-    let hint = burst
-        .into_iter()
-        .chain(remedy)
-        .chain(escalation)
-        .chain(warning)
-        .reduce(|one, other| format!("{one}; {other}"));
-    let remarks = RefusalRemarks {
-        repeats: messages - 1,
-        is_lower_bound: hints.is_lower_bound,
-        library: gate.info().library.map(|name| bounded(name).into_owned()),
-        hint,
-    };
-
-    let traced = limits
-        .is_some_and(|limits| limits.is_debugged() && refusal.reason == RefusalReason::Size)
-        .then(|| refusal.clone());
-    let event = RefusalEvent::Refused(refusal, remarks);
-    let is_logged = services.refusals.add(Instant::now(), fields, event);
-    // Repeated refusals share a later warning, but a traced client needs a line for each message now.
-    if !is_logged && let Some(line) = traced.and_then(MessageLine::over_limit) {
-        line.log(fields);
-    }
 }
 
 const OVER_BURST: &str = "this message is larger than the burst, so it can never pass; write the rate with a longer period";

@@ -23,7 +23,7 @@ use policy::{Action, Direction, JudgedMessage, Limits, Load, RuleLabel, VerdictK
 use tokio::time::Instant;
 
 use self::broker::BrokerEvidence;
-use self::messages::Unlogged;
+use self::messages::{ClosedBy, Reporter, Unlogged};
 use self::teams::LatestNear;
 use crate::transport::LoopbackEnds;
 
@@ -36,9 +36,10 @@ use crate::services::Services;
 use crate::services::boxed::box_in_place;
 use crate::services::memory::TableRoom;
 use crate::services::names::ConnectionFields;
+use crate::services::telemetry::records::Cause;
 use crate::services::telemetry::{
-    self, ActiveConnection, ClosedBy, ConnectionSummary, Incident, MessageLine, Milestone,
-    NoticeState, ProtocolMetrics, QuotaEvent, UNKNOWN, is_near,
+    self, ActiveConnection, ConnectionSummary, Incident, MessageLine, Milestone, NoticeState,
+    ProtocolMetrics, QuotaEvent, UNKNOWN, is_near,
 };
 use crate::services::traffic::{ConnectionTraffic, ProblemKind};
 use crate::sockets::upstream::BrokerLeg;
@@ -63,10 +64,12 @@ pub(super) struct ConnectionRecord {
     traffic: ConnectionTraffic,
     /// The messages of the current turn that get a line.
     unlogged: Vec<Unlogged>,
-    /// Faults of the peers, and lost pre-settled messages. They are logged after `unlogged`.
+    /// Faults of the peers, and lost messages without an address of their own. They are logged after `unlogged`.
     faults: Vec<Unlogged>,
     /// The actions on messages that were refused before the broker's answer, and are not counted yet.
     early_refusals: Vec<Action>,
+    /// Whether it has records that lack its names, because the broker had not accepted them yet.
+    has_early_records: bool,
     notices: NoticeState,
     broker: BrokerEvidence,
     tracer: Tracer,
@@ -127,6 +130,7 @@ impl ConnectionRecord {
             unlogged: Vec::new(),
             faults: Vec::new(),
             early_refusals: Vec::new(),
+            has_early_records: false,
             notices: NoticeState::default(),
             broker: BrokerEvidence::default(),
             tracer: Tracer::new(),
@@ -266,6 +270,11 @@ impl ConnectionRecord {
                     traffic.log_in(&mut self.traffic, &fields, limits, info.advertised);
                 }
 
+                if fields.is_accepted && std::mem::take(&mut self.has_early_records) {
+                    let reporter = Reporter::new(gate, &self.services, &fields);
+                    self.services.refusals.records().confirm(reporter.sender());
+                }
+
                 self.broker.record_login(login, &self.services, &fields);
                 if let Some(address) = self.broker.address() {
                     self.traffic.accepted_by(address);
@@ -318,9 +327,9 @@ impl ConnectionRecord {
             }
         }
 
-        for message in lists.into_iter().flatten() {
-            message.log(gate, services, fields);
-        }
+        let reporter = Reporter::new(gate, services, fields);
+        lists.into_iter().flatten().for_each(|it| reporter.log(it));
+        self.has_early_records |= reporter.has_recorded() && !fields.is_accepted;
 
         for event in events {
             if let GateEvent::Notice(notice) = event {
@@ -348,6 +357,14 @@ impl ConnectionRecord {
             && let Some(message) = self.broker.largest_sent.aborted(reason, self.carried, 0)
         {
             self.broker.probe_after_abort(&message, services, fields);
+        }
+    }
+
+    /// Records the client's bytes that the end has cost. Those of a client without a login may be anything.
+    pub(super) fn lost_at_end(&self, cause: Cause, bytes: u64, gate: &dyn Gate) {
+        if bytes > 0 && self.details.is_accepted && gate.limits().is_some() {
+            let fields = self.details.fields(Some(gate));
+            Reporter::new(gate, &self.services, &fields).lost_at_end(cause, bytes);
         }
     }
 
@@ -595,9 +612,11 @@ impl Observer for ConnectionRecord {
             {
                 rates.spare();
             }
-            return messages::add_over_rate(&mut self.unlogged, refusal, hints);
+            return match self.is_traced() {
+                true => self.unlogged.push(Unlogged::OverRate(refusal, hints, 1)),
+                false => messages::add_over_rate(&mut self.unlogged, refusal, hints),
+            };
         }
-        self.traffic.name_refusal(&refusal.ids);
         self.unlogged.push(Unlogged::OverLimit(refusal, hints));
     }
 
@@ -618,6 +637,19 @@ impl Observer for ConnectionRecord {
     fn sent_after_close(&mut self, address: Option<&str>) {
         let direction = Direction::ToBroker;
         messages::add_dropped(&mut self.unlogged, ClosedBy::Sender, direction, address);
+    }
+
+    fn rolled_back(&mut self, messages: u64) {
+        match self.faults.last_mut() {
+            Some(Unlogged::RolledBack(earlier)) => *earlier += messages,
+            _ => self.faults.push(Unlogged::RolledBack(messages)),
+        }
+    }
+
+    fn refused_by_broker(&mut self, code: u8) {
+        if self.is_traced() {
+            self.unlogged.push(Unlogged::RefusedByBroker(code));
+        }
     }
 
     fn not_accepted(&mut self, messages: NotAccepted) {

@@ -61,10 +61,6 @@ pub(crate) struct BrokerState {
 
 /// The address of a broker, as each of its accepted clients holds it until its connection ends.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[expect(
-    clippy::redundant_allocation,
-    reason = "the outer count is that of the clients"
-)]
 pub(crate) struct Attendance(Arc<Arc<str>>);
 
 impl Attendance {

@@ -7,7 +7,7 @@ use std::fmt::Display;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use gate::protocols::Opening;
-use gate::{Ending, Refusal, Side};
+use gate::{Ending, Refusal, RefusalReason, Side};
 use policy::{Direction, JudgedMessage, Limits, RuleLabel, VerdictKind};
 use tracing::info;
 
@@ -35,6 +35,8 @@ pub(crate) enum Milestone<'a> {
     Selected(&'a Limits, Option<u64>),
     /// AMQP 1.0 advertises a limit after the login, for each link.
     Advertised(u64),
+    /// The broker has refused a message with this reason code of MQTT 5.
+    RefusedByBroker(u8),
     /// A direction has bytes on their way, and has not moved for a while.
     Stalled {
         direction: Direction,
@@ -53,7 +55,11 @@ pub(crate) enum Milestone<'a> {
 impl Milestone<'_> {
     #[cold]
     pub(crate) fn log(self, fields: &ConnectionFields<'_>) {
-        if !MILESTONES.take() {
+        let allowance = match self {
+            Self::RefusedByBroker(_) => &MESSAGES,
+            _ => &MILESTONES,
+        };
+        if !allowance.take() {
             return;
         }
 
@@ -98,6 +104,10 @@ impl Milestone<'_> {
             }
             Self::Advertised(advertised_limit) => {
                 connection_line!(debug, fields, advertised_limit, "limit advertised")
+            }
+            Self::RefusedByBroker(code) => {
+                let reason_code = format!("{code:#04X}");
+                connection_line!(debug, fields, reason_code, "message refused by broker")
             }
             Self::Stalled {
                 direction,
@@ -162,7 +172,8 @@ pub(crate) struct MessageLine {
     direction: Direction,
     address: String,
     size: u64,
-    limit: u64,
+    /// None for a message beyond a rate.
+    limit: Option<u64>,
     rule: RuleLabel,
     verdict: VerdictKind,
 }
@@ -177,7 +188,7 @@ impl MessageLine {
             direction: message.direction,
             address: String::from_utf8_lossy(address).into_owned(),
             size: message.size,
-            limit: message.limit.size.0,
+            limit: Some(message.limit.size.0),
             rule: message.limit.rule.clone(),
             verdict: message.verdict,
         })
@@ -189,16 +200,17 @@ impl MessageLine {
             direction: refusal.direction,
             address: refusal.address.unwrap_or_default(),
             size: refusal.size,
-            limit: refusal.limit,
+            limit: (refusal.reason == RefusalReason::Size).then_some(refusal.limit),
             rule: refusal.rule,
             verdict: refusal.verdict,
         })
     }
 
     pub(crate) fn log(&self, fields: &ConnectionFields<'_>) {
-        let message = match self.verdict {
-            VerdictKind::Allowed => "message permitted",
-            VerdictKind::Denied | VerdictKind::WouldDeny => "message over limit",
+        let message = match (self.verdict, self.limit) {
+            (VerdictKind::Allowed, _) => "message permitted",
+            (_, Some(_)) => "message over limit",
+            (_, None) => "message over rate",
         };
         connection_line!(
             trace,

@@ -1,188 +1,77 @@
-//! The log lines of refused messages, for all connections together.
+//! The one place to which each [`Record`] goes. It adds the record to the table, and logs it at once or later.
 //!
-//! The first refusal for a client and an address is logged at once. Further ones within a minute are
-//! counted and logged in one line, with their number and the largest size. The same applies to
-//! pre-settled messages that the broker did not accept. A client that reconnects counts as the same
-//! client. A developer searches the log for the id of a message, so messages with ids each get a line, up to a large batch.
+//! The first record for a client and an address is logged at once. Further ones within a minute are counted and logged in
+//! one line, with their number and the largest size. A client that reconnects counts as the same client. A developer
+//! searches the log for the id of a message, so messages with ids each get a line, up to a large batch.
 //!
 //! Messages that are dropped on a closed channel or link come in bursts, and their number is the news. So their second
 //! line follows after a second, and the pause then doubles up to that minute.
 //!
-//! The table has a maximum size. A client with many addresses shares one entry for the further ones.
-//! When the table is full, each refusal is logged on its own, within the rate limit for all lines.
+//! A client, an account and the whole table each have room for so many [`Scope`]s. Further records share the line of the
+//! next wider one, so a fleet beyond its rate neither fills the log nor takes the lines of other users.
 
-use std::borrow::Cow;
-use std::collections::HashMap;
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash, Hasher};
-use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
-use std::time::{Duration, SystemTime};
+use std::hash::{BuildHasher, RandomState};
+use std::sync::Mutex;
+use std::time::Duration;
 
-use gate::{NotAccepted, Refusal, RefusalReason};
-use policy::{Action, Direction, RuleLabel, VerdictKind};
+use policy::VerdictKind;
 use tokio::time::Instant;
 use tracing::warn;
 
-use super::records::{Record, RecordContext, RecordedMessage, Records, Timestamp};
+use super::records::{Cause, Record, Records};
+use crate::services::hashed::HashedMap;
 use crate::services::lock::lock;
-use crate::services::names::{
-    ClientKey, ConnectionFields, bounded_ids, into_bounded, names, without_signatures,
-};
 
 #[derive(Debug, Default)]
 pub(crate) struct RefusalLog {
-    /// The refusals of the last minute, by client and address.
-    table: Mutex<RefusalTable>,
+    /// The lines of the last minute.
+    table: Mutex<LineTable>,
     records: Records,
 }
 
 #[derive(Debug, Default)]
-struct RefusalTable {
-    clients: HashMap<ClientKey, HashMap<RefusalKey, RepeatedRefusals>>,
-    /// The number of entries for all clients; at most [`MOST_ENTRIES`].
+struct LineTable {
+    /// By a hash of their scope, and of what has happened to their messages.
+    entries: HashedMap<u64, Repeats>,
+    /// What the entries add up to: for each client, for each account, and for all refusals of a rate or all others.
+    sums: HashedMap<u64, Sum>,
+    hasher: RandomState,
+}
+
+/// The records that share a line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) enum Scope {
+    /// Those of one client and one address.
+    Address,
+    Client,
+    Account,
+    All,
+}
+
+/// The keys in [`LineTable::sums`] to which an entry adds: those of its client, of its account, and of all.
+type SumKeys = [u64; 3];
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Sum {
     entries: usize,
-    /// The sum of their `id_lines`.
     id_lines: usize,
 }
 
-/// Refusals with the same key are counted together.
-#[derive(Debug, PartialEq, Eq)]
-struct RefusalKey {
-    /// None for messages without an address, and for the shared entry of a client with many addresses.
-    address: Option<String>,
-    /// The rule of a refused message, and what sizegate did with it.
-    refusal: Option<(RuleLabel, VerdictKind, Action)>,
-    /// The outcome of a pre-settled message.
-    outcome: Option<&'static str>,
-    direction: Direction,
-}
-
-/// One address has few keys, and a rule's text would cost more to hash than all other work on this table.
-impl Hash for RefusalKey {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.address.hash(state);
-    }
-}
-
-/// The refusals since the last line.
+/// The records since the last line of a scope.
 #[derive(Debug)]
-struct RepeatedRefusals {
+struct Repeats {
+    scope: Scope,
+    sum_keys: SumKeys,
     /// When the last line was written.
     since: Instant,
     /// The time from then until the next line; at most [`INTERVAL`].
     pause: Duration,
-    /// The next line, if there were further refusals.
-    next: Option<RefusalLine>,
+    /// The largest of the further records, with the messages of all.
+    next: Option<Record>,
     /// The hashes of the latest ids that have had a line since then; at most [`MIN_ID_LINES`].
     logged_ids: Vec<u64>,
     /// The number of all such lines.
     id_lines: usize,
-}
-
-/// A log line for one or more messages.
-#[derive(Debug)]
-struct RefusalLine {
-    connection: u64,
-    peer: SocketAddr,
-    protocol: Option<&'static str>,
-    /// Virtual host, user, group, client id, and an unconfirmed name.
-    names: [Option<String>; 5],
-    address: Option<String>,
-    messages: u64,
-    event: RefusalEvent,
-}
-
-/// What happened to the messages. For several refusals, this is the one with the largest size.
-#[derive(Debug)]
-pub(crate) enum RefusalEvent {
-    Refused(Refusal, RefusalRemarks),
-    NotAccepted(NotAccepted),
-    Dropped(DroppedMessages),
-}
-
-/// Messages that have arrived on a channel or link that was closed.
-#[derive(Debug)]
-pub(crate) struct DroppedMessages {
-    pub(crate) closed_by: ClosedBy,
-    pub(crate) direction: Direction,
-    pub(crate) address: Option<String>,
-    pub(crate) messages: u64,
-}
-
-/// Who has closed the channel or link of a dropped message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ClosedBy {
-    Sizegate,
-    Sender,
-}
-
-impl ClosedBy {
-    fn hint(self) -> &'static str {
-        match self {
-            Self::Sizegate => {
-                "sizegate has closed this channel or link after a refusal; \
-                 if this repeats, the client has not noticed that, so restart it"
-            }
-            Self::Sender => {
-                "the client has closed this link or session itself, and no broker accepts a later message; \
-                 let it wait for the outcomes of its messages before it closes"
-            }
-        }
-    }
-}
-
-/// What a gate knows about a refusal, beyond its [`Refusal`].
-#[derive(Debug, Default)]
-pub(crate) struct RefusalRemarks {
-    /// The further messages that are equal to this one.
-    pub(crate) repeats: u64,
-    /// Whether the message may be larger than its reported size.
-    pub(crate) is_lower_bound: bool,
-    /// The product and the version that the client has announced.
-    pub(crate) library: Option<String>,
-    /// The advice from the gate's `Hints`: a remedy, a warning that the sender may miss the refusal, or both.
-    pub(crate) hint: Option<String>,
-}
-
-impl RefusalLog {
-    /// Logs the counted refusals that `due` selects.
-    pub(crate) fn flush(&self, now: Instant, due: Flush) {
-        let lines = lock(&self.table).take(now, due);
-        lines.iter().for_each(RefusalLine::write);
-    }
-
-    /// Logs messages, or counts them for a later line. Returns whether it has logged them.
-    pub(crate) fn add(
-        &self,
-        now: Instant,
-        fields: &ConnectionFields<'_>,
-        event: RefusalEvent,
-    ) -> bool {
-        let line = RefusalLine::new(fields, event);
-        if let Some(record) = line.record(&self.records) {
-            self.records.add(record);
-        }
-
-        let [vhost, user, _, client, _] =
-            line.names.each_ref().map(|it| it.as_deref().map(Cow::from));
-        let client = ClientKey::of([vhost, user, client], line.peer.ip());
-        let at_once = lock(&self.table).count_or_log(now, client, line);
-        // The lock has been released, because standard error may be slow.
-        if let Some(line) = &at_once {
-            line.write();
-        }
-        at_once.is_some() && tracing::enabled!(tracing::Level::WARN)
-    }
-
-    pub(crate) fn records(&self) -> &Records {
-        &self.records
-    }
-
-    /// The number of entries in the table.
-    #[cfg(test)]
-    pub(super) fn entries(&self) -> usize {
-        lock(&self.table).entries
-    }
 }
 
 /// Selects the counted refusals to log.
@@ -194,92 +83,164 @@ pub(crate) enum Flush {
     All,
 }
 
-impl RefusalTable {
-    /// Counts a line, or returns it to be written at once.
-    fn count_or_log(
-        &mut self,
-        now: Instant,
-        client: ClientKey,
-        mut line: RefusalLine,
-    ) -> Option<RefusalLine> {
-        let is_full = self.entries >= MOST_ENTRIES;
-        if is_full && !self.clients.contains_key(&client) {
-            return Some(line);
+impl RefusalLog {
+    /// Keeps a record, and logs it or counts it for a later line. Returns whether it has logged it.
+    pub(crate) fn add(&self, now: Instant, record: Record) -> bool {
+        // The line `connection closed` has these bytes.
+        let has_line = !matches!(record.event.reason, Cause::Backlog | Cause::Disconnected);
+        let is_due = has_line && lock(&self.table).count(now, &record);
+        // The lock has been released, because standard error may be slow.
+        if is_due {
+            write(&record, Scope::Address);
         }
+        self.records.add(record);
+        is_due && tracing::enabled!(tracing::Level::WARN)
+    }
 
-        let addresses = self.clients.entry(client).or_default();
-        let mut key = line.key();
-        if addresses.len() >= MOST_ADDRESSES && !addresses.contains_key(&key) {
-            key.address = None;
-        }
-        let id_lines: usize = addresses.values().map(|it| it.id_lines).sum();
-        if let Some(repeats) = addresses.get_mut(&key) {
-            let has_room = repeats.id_lines < MIN_ID_LINES
-                || id_lines < MAX_ID_LINES && self.id_lines < MAX_ID_LINES_OF_ALL;
-            if has_room && repeats.admit_ids(&line) {
-                self.id_lines += 1;
-                return Some(line);
+    /// Logs the counted refusals that `due` selects.
+    pub(crate) fn flush(&self, now: Instant, due: Flush) {
+        let lines = lock(&self.table).take(now, due);
+        lines
+            .iter()
+            .for_each(|(record, scope)| write(record, *scope));
+    }
+
+    pub(crate) fn records(&self) -> &Records {
+        &self.records
+    }
+
+    /// The number of entries in the table.
+    #[cfg(test)]
+    pub(super) fn entries(&self) -> usize {
+        lock(&self.table).entries.len()
+    }
+}
+
+impl LineTable {
+    /// Returns whether the record gets a line at once. Otherwise it is counted for a later one.
+    fn count(&mut self, now: Instant, record: &Record) -> bool {
+        let (sender, event) = (&record.sender, &record.event);
+        let is_rate = event.reason == Cause::Rate;
+        // Without a user, the IP address is the account. A client with an id stays the same at another one.
+        let peer = (sender.user.is_none()).then_some(sender.peer.ip());
+        let account = self
+            .hasher
+            .hash_one((&sender.vhost, &sender.user, peer, is_rate));
+        let client = match (&sender.client, peer) {
+            (Some(id), Some(_)) => self.hasher.hash_one((&sender.vhost, id, is_rate)),
+            (id, _) => self.hasher.hash_one((account, id)),
+        };
+        let sum_keys = [client, account, self.hasher.hash_one(is_rate)];
+        let sums = sum_keys.map(|key| self.sums.get(&key).copied().unwrap_or_default());
+
+        let what = (event.direction, event.reason, event.verdict, event.action);
+        let what = self.hasher.hash_one((what, &event.rule, &event.outcome));
+        let ids = (record.message.ids().next().is_some() && !is_rate).then(|| {
+            self.hasher
+                .hash_one((&record.message.message_id, &record.message.correlation_id))
+        });
+
+        for scope in [Scope::Address, Scope::Client, Scope::Account, Scope::All] {
+            let key = self.hasher.hash_one(match scope {
+                Scope::Address => (scope, what, client, record.message.address.as_deref()),
+                Scope::Client => (scope, what, client, None),
+                Scope::Account => (scope, what, account, None),
+                Scope::All => (scope, what, 0, None),
+            });
+
+            let is_new = !self.entries.contains_key(&key);
+            if is_new && !scope.has_room(sums, is_rate) {
+                continue;
             }
-            line.address.clone_from(&key.address);
-            repeats.add(line);
-            return None;
-        }
+            let repeats = (self.entries.entry(key))
+                .or_insert_with(|| Repeats::new(scope, sum_keys, record, now));
+            let [of_client, _, of_all] = sums;
+            let has_room = repeats.id_lines < MIN_ID_LINES
+                || of_client.id_lines < MAX_ID_LINES && of_all.id_lines < MAX_ID_LINES_OF_ALL;
+            let has_id_line = has_room && ids.is_some_and(|ids| repeats.admit_ids(ids));
+            if !is_new && !has_id_line {
+                repeats.add(record);
+                return false;
+            }
 
-        if !is_full {
-            let mut repeats = RepeatedRefusals {
-                since: now,
-                pause: line.first_pause(),
-                next: None,
-                logged_ids: Vec::new(),
-                id_lines: 0,
-            };
-            repeats.admit_ids(&line);
-            addresses.insert(key, repeats);
-            self.entries += 1;
+            for key in repeats.sum_keys {
+                let sum = self.sums.entry(key).or_default();
+                sum.entries += usize::from(is_new);
+                sum.id_lines += usize::from(has_id_line);
+            }
+            break;
         }
-        Some(line)
+        true
     }
 
     /// Removes and returns the lines that are due, and removes entries without new refusals.
-    fn take(&mut self, now: Instant, due: Flush) -> Vec<RefusalLine> {
+    fn take(&mut self, now: Instant, due: Flush) -> Vec<(Record, Scope)> {
         let mut lines = Vec::new();
-        self.clients.retain(|_, addresses| {
-            addresses.retain(|_, repeats| {
-                // An entry without repeats stays for the whole interval, so that a slow sender's pause grows too.
-                let pause = repeats.next.as_ref().map_or(INTERVAL, |_| repeats.pause);
-                if due == Flush::Due && now.saturating_duration_since(repeats.since) < pause {
-                    return true;
-                }
-                let line = repeats.next.take();
-                let has_repeated = line.is_some();
-                lines.extend(line);
-                repeats.since = now;
-                repeats.logged_ids.clear();
-                repeats.id_lines = 0;
-                repeats.pause = INTERVAL.min(2 * repeats.pause);
-                has_repeated
-            });
-            !addresses.is_empty()
+        self.entries.retain(|_, repeats| {
+            // An entry without repeats stays for the whole interval, so that a slow sender's pause grows too.
+            let pause = repeats.next.as_ref().map_or(INTERVAL, |_| repeats.pause);
+            if due == Flush::Due && now.saturating_duration_since(repeats.since) < pause {
+                return true;
+            }
+            let record = repeats.next.take();
+            let has_repeated = record.is_some();
+            lines.extend(record.map(|record| (record, repeats.scope)));
+            repeats.since = now;
+            repeats.logged_ids.clear();
+            repeats.id_lines = 0;
+            repeats.pause = INTERVAL.min(2 * repeats.pause);
+            has_repeated
         });
-        self.entries = self.clients.values().map(HashMap::len).sum();
-        let entries = self.clients.values().flat_map(HashMap::values);
-        self.id_lines = entries.map(|repeats| repeats.id_lines).sum();
+
+        self.sums.clear();
+        for repeats in self.entries.values() {
+            for key in repeats.sum_keys {
+                let sum = self.sums.entry(key).or_default();
+                sum.entries += 1;
+                sum.id_lines += repeats.id_lines;
+            }
+        }
         lines
     }
 }
 
-impl RepeatedRefusals {
-    /// Remembers the ids of a line if they are new. Returns whether it has.
-    fn admit_ids(&mut self, line: &RefusalLine) -> bool {
-        // A flood must not use up these lines. Its ids are in the records.
-        let Some(ids) = line
-            .oversized()
-            .map(|it| &it.ids)
-            .filter(|it| !it.is_empty())
-        else {
-            return false;
-        };
-        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(ids);
+impl Scope {
+    /// Whether the table has room for another entry of this scope.
+    fn has_room(self, [client, account, all]: [Sum; 3], is_rate: bool) -> bool {
+        // The lines of a flood say less than those of oversized messages.
+        let share = if is_rate { 4 } else { 1 };
+        let has_room = |most: usize| all.entries < most / share;
+        match self {
+            Self::Address if client.entries >= MOST_ADDRESSES => false,
+            Self::Address | Self::Client => {
+                account.entries < MOST_OF_ACCOUNT / share
+                    && has_room(MOST_ENTRIES - MOST_OF_ACCOUNT)
+            }
+            Self::Account => has_room(MOST_ENTRIES),
+            // There are only a few of these for each rule.
+            Self::All => true,
+        }
+    }
+}
+
+impl Repeats {
+    fn new(scope: Scope, sum_keys: SumKeys, first: &Record, now: Instant) -> Self {
+        Self {
+            scope,
+            sum_keys,
+            since: now,
+            pause: match first.event.reason {
+                Cause::Detached | Cause::Rollback => FIRST_PAUSE_OF_DROPS,
+                _ => INTERVAL,
+            },
+            next: None,
+            logged_ids: Vec::new(),
+            id_lines: 0,
+        }
+    }
+
+    /// Remembers the hash of some ids if it is new. Returns whether it has.
+    fn admit_ids(&mut self, hash: u64) -> bool {
         let is_new = !self.logged_ids.contains(&hash);
         if is_new {
             self.logged_ids.truncate(MIN_ID_LINES - 1);
@@ -289,227 +250,78 @@ impl RepeatedRefusals {
         is_new
     }
 
-    fn add(&mut self, later: RefusalLine) {
-        let Some(line) = &mut self.next else {
-            self.next = Some(later);
+    fn add(&mut self, later: &Record) {
+        let Some(next) = &mut self.next else {
+            self.next = Some(later.clone());
             return;
         };
-        let messages = line.messages.saturating_add(later.messages);
-        if later.size() >= line.size() {
-            *line = later;
+        let messages = next.messages.saturating_add(later.messages);
+        if later.message.size > next.message.size {
+            next.clone_from(later);
         }
-        line.messages = messages;
+        next.messages = messages;
     }
 }
 
-impl RefusalLine {
-    fn new(fields: &ConnectionFields<'_>, mut event: RefusalEvent) -> Self {
-        let (address, messages) = match &mut event {
-            RefusalEvent::Refused(refusal, remarks) => {
-                refusal.ids = bounded_ids(&refusal.ids);
-                (refusal.address.take(), 1 + remarks.repeats)
-            }
-            RefusalEvent::NotAccepted(several) => (several.address.take(), several.messages),
-            RefusalEvent::Dropped(several) => (several.address.take(), several.messages),
-        };
-        Self {
-            connection: fields.connection,
-            peer: fields.peer,
-            protocol: fields.protocol,
-            names: names(fields).map(|name| name.map(Cow::into_owned)),
-            address: address.map(into_bounded),
-            messages,
-            event,
-        }
-    }
+/// Writes the line of a record. It omits the names that the other messages of its scope may not share.
+pub(super) fn write(record: &Record, scope: Scope) {
+    let (sender, event, message) = (&record.sender, &record.event, &record.message);
+    let up_to = |widest, name| Option::as_deref(name).filter(|_| scope <= widest);
+    let text = match (event.reason, event.verdict) {
+        (_, VerdictKind::WouldDeny) => "message would be refused",
+        (_, VerdictKind::Denied) => "message refused",
+        _ if event.outcome.is_some() => "pre-settled messages not accepted",
+        (Cause::Rollback, _) => "messages rolled back",
+        _ => "messages dropped after detach",
+    };
 
-    fn record(&self, earlier: &Records) -> Option<Record> {
-        let RefusalEvent::Refused(refusal, remarks) = &self.event else {
-            return None;
-        };
-        let latest = earlier.latest_context();
-        let context = latest.filter(|it| self.has_context(refusal, remarks, it));
-        Some(Record {
-            timestamp: Timestamp(SystemTime::now()),
-            messages: self.messages,
-            context: context.unwrap_or_else(|| Arc::new(self.context(refusal, remarks))),
-            message: RecordedMessage {
-                address: self.address.clone(),
-                message_id: refusal.ids.message_id.clone(),
-                correlation_id: refusal.ids.correlation_id.clone(),
-                size: self.oversized().map(|it| it.size),
-                size_is_lower_bound: remarks.is_lower_bound,
-            },
-        })
-    }
+    // The text of a loss says what has happened.
+    let refusal = (event.verdict != VerdictKind::Allowed).then_some(event);
 
-    fn context(&self, refusal: &Refusal, remarks: &RefusalRemarks) -> RecordContext {
-        let [vhost, user, group, client, claimed_name] = self.names.clone();
-        RecordContext {
-            connection: self.connection,
-            peer: self.peer,
-            protocol: self.protocol.map(str::to_owned),
-            vhost,
-            user,
-            group,
-            client,
-            claimed_name,
-            library: remarks.library.clone(),
-            direction: refusal.direction.as_str().to_owned(),
-            reason: self.reason().map(str::to_owned),
-            limit: self.oversized().map(|it| it.limit),
-            rule: without_signatures(&refusal.rule),
-            action: refusal.action.as_str().to_owned(),
-            verdict: refusal.verdict.as_str().to_owned(),
-            hint: remarks.hint.clone(),
-        }
-    }
-
-    /// Whether [`Self::context`] would return this one. That function allocates each text.
-    fn has_context(
-        &self,
-        refusal: &Refusal,
-        remarks: &RefusalRemarks,
-        context: &RecordContext,
-    ) -> bool {
-        let RecordContext {
-            connection,
-            peer,
-            protocol,
-            vhost,
-            user,
-            group,
-            client,
-            claimed_name,
-            library,
-            direction,
-            reason,
-            limit,
-            rule,
-            action,
-            verdict,
-            hint,
-        } = context;
-        (*connection, *peer, protocol.as_deref()) == (self.connection, self.peer, self.protocol)
-            && [vhost, user, group, client, claimed_name] == self.names.each_ref()
-            && (library, hint) == (&remarks.library, &remarks.hint)
-            && (reason.as_deref(), *limit) == (self.reason(), self.oversized().map(|it| it.limit))
-            && *rule == *refusal.rule
-            && direction == refusal.direction.as_str()
-            && action == refusal.action.as_str()
-            && verdict == refusal.verdict.as_str()
-    }
-
-    fn key(&self) -> RefusalKey {
-        let (refusal, outcome) = self.parts();
-        RefusalKey {
-            address: self.address.clone(),
-            refusal: refusal.map(|it| (it.rule.clone(), it.verdict, it.action)),
-            outcome,
-            direction: self.direction(),
-        }
-    }
-
-    fn direction(&self) -> Direction {
-        match &self.event {
-            RefusalEvent::Refused(refusal, _) => refusal.direction,
-            RefusalEvent::NotAccepted(_) => Direction::ToBroker,
-            RefusalEvent::Dropped(dropped) => dropped.direction,
-        }
-    }
-
-    /// The time between this line and the next one of its kind.
-    fn first_pause(&self) -> Duration {
-        match &self.event {
-            RefusalEvent::Dropped(_)
-            | RefusalEvent::NotAccepted(NotAccepted {
-                outcome: "dropped", ..
-            }) => FIRST_PAUSE_OF_DROPS,
-            RefusalEvent::Refused(..) | RefusalEvent::NotAccepted(_) => INTERVAL,
-        }
-    }
-
-    fn size(&self) -> u64 {
-        self.parts().0.map_or(0, |it| it.size)
-    }
-
-    /// The refusal, unless a rate has caused it.
-    fn oversized(&self) -> Option<&Refusal> {
-        self.parts().0.filter(|it| it.reason == RefusalReason::Size)
-    }
-
-    /// The field `reason`, which only the refusals of a rate have.
-    fn reason(&self) -> Option<&'static str> {
-        (self.parts().0?.reason != RefusalReason::Size).then_some("rate")
-    }
-
-    /// The refusal, or else the broker's outcome.
-    fn parts(&self) -> (Option<&Refusal>, Option<&'static str>) {
-        match &self.event {
-            RefusalEvent::Refused(it, _) => (Some(it), None),
-            RefusalEvent::NotAccepted(messages) => (None, Some(messages.outcome)),
-            RefusalEvent::Dropped(_) => (None, None),
-        }
-    }
-
-    fn write(&self) {
-        let [vhost, user, group, client, claimed_name] =
-            self.names.each_ref().map(Option::as_deref);
-        let (refusal, outcome) = self.parts();
-        let remarks = match &self.event {
-            RefusalEvent::Refused(_, remarks) => remarks,
-            RefusalEvent::NotAccepted(_) => &RefusalRemarks::default(),
-            RefusalEvent::Dropped(dropped) => &RefusalRemarks {
-                hint: Some(dropped.closed_by.hint().to_owned()),
-                ..RefusalRemarks::default()
-            },
-        };
-        let message = match refusal.map(|it| it.verdict) {
-            Some(VerdictKind::WouldDeny) => "message would be refused",
-            Some(VerdictKind::Denied | VerdictKind::Allowed) => "message refused",
-            None if outcome.is_some() => "pre-settled messages not accepted",
-            None => "messages dropped after detach",
-        };
-
-        warn!(
-            connection = self.connection,
-            peer = %self.peer,
-            protocol = self.protocol,
-            vhost,
-            user,
-            group,
-            client,
-            claimed_name,
-            library = remarks.library.as_deref(),
-            address = self.address.as_deref(),
-            message_id = refusal.and_then(|it| it.ids.message_id.as_deref()),
-            correlation_id = refusal.and_then(|it| it.ids.correlation_id.as_deref()),
-            direction = self.direction().as_str(),
-            messages = self.messages,
-            reason = self.reason(),
-            size = self.oversized().map(|it| it.size),
-            size_is_lower_bound = remarks.is_lower_bound.then_some(true),
-            limit = self.oversized().map(|it| it.limit),
-            rule = refusal.map(|it| &*it.rule),
-            action = refusal.map(|it| it.action.as_str()),
-            verdict = refusal.map(|it| it.verdict.as_str()),
-            outcome,
-            hint = remarks.hint.as_deref(),
-            "{message}"
-        );
-    }
+    warn!(
+        connection = sender.connection,
+        peer = %sender.peer,
+        protocol = sender.protocol.map(<&str>::from),
+        vhost = up_to(Scope::Account, &sender.vhost),
+        user = up_to(Scope::Account, &sender.user),
+        group = up_to(Scope::Account, &sender.group),
+        client = up_to(Scope::Client, &sender.client),
+        claimed_name = up_to(Scope::Client, &sender.claimed_name),
+        claimed_client = up_to(Scope::Client, &sender.claimed_client),
+        several_clients = (scope > Scope::Client).then_some(true),
+        library = sender.library.as_deref(),
+        address = up_to(Scope::Address, &message.address),
+        message_id = message.message_id.as_deref(),
+        correlation_id = message.correlation_id.as_deref(),
+        direction = event.direction.as_str(),
+        messages = record.messages,
+        reason = refusal.and_then(|it| it.reason.field()),
+        over_burst = event.over_burst.then_some(true),
+        size = message.size,
+        size_is_lower_bound = message.size_is_lower_bound.then_some(true),
+        limit = event.limit,
+        rule = event.rule.as_deref(),
+        action = refusal.map(|it| it.action.as_str()),
+        verdict = refusal.map(|it| it.verdict.as_str()),
+        rolls_back = event.rolls_back.then_some(true),
+        outcome = event.outcome.as_deref(),
+        hint = event.hint.as_deref(),
+        "{text}"
+    );
 }
 
 const FIRST_PAUSE_OF_DROPS: Duration = Duration::from_secs(1);
 /// The time over which the refusals for one client and address are counted.
 pub(super) const INTERVAL: Duration = Duration::from_mins(1);
-/// The lines of their own that the messages of one entry get in that time, if their ids differ.
+/// The lines of their own that the messages of one entry get in that time, if their ids differ. A flood gets none.
 const MIN_ID_LINES: usize = 16;
 /// An entry gets further lines until its client has had so many.
 const MAX_ID_LINES: usize = 1_200;
 /// Or until all clients have had so many. That leaves most of the [`ceiling`](super::ceiling) to other lines.
 const MAX_ID_LINES_OF_ALL: usize = 2_400;
-/// The maximum number of addresses with an entry of their own, for each client.
+/// The most addresses of a client with an entry of their own.
 pub(super) const MOST_ADDRESSES: usize = 64;
-/// The maximum number of entries for all clients. With the longest names and addresses they take 9 MiB.
-pub(super) const MOST_ENTRIES: usize = 2048;
+/// The most entries for the clients of one account. As many are kept free for whole accounts.
+pub(super) const MOST_OF_ACCOUNT: usize = 1_024;
+/// The most entries for all clients, and a quarter as many for rates. With the longest names and addresses they take 12 MiB.
+pub(super) const MOST_ENTRIES: usize = 3_072;

@@ -39,7 +39,6 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, SystemTime};
 
-use gate::RefusedIds;
 use gate::{Meter, PeerClose, Side};
 use policy::{AddressSyntax, Direction, Limits, Policy, VerdictKind};
 use tokio::time::Instant;
@@ -68,7 +67,7 @@ pub(crate) use sizes::classes::{
     MIN_SUGGESTED, sender_hash, smallest_similar, unite, with_room, with_room_below_floor,
 };
 pub(crate) use sizes::earlier::{EarlierStarts, EarlierTables};
-pub(crate) use sizes::messages::{MAX_IDS, MOST_MESSAGES, NamedRefusal, NotedMessage};
+pub(crate) use sizes::messages::{MOST_MESSAGES, NotedMessage};
 pub(crate) use sizes::rule_sizes::{DatedSize, MARKED, RuleSizes};
 pub(crate) use timeline::{Party, Slot, TimelineCopy};
 
@@ -339,9 +338,9 @@ impl Traffic {
         connection.user.0.get_or_insert_default().denied.add(denied);
     }
 
-    fn add_oversized(&self, message: NotedMessage, verdict: VerdictKind, ids: &RefusedIds) {
+    fn add_oversized(&self, message: NotedMessage, verdict: VerdictKind) {
         self.add_large(message.clone());
-        lock(&self.noted).refuse(message, verdict, ids);
+        lock(&self.noted).refuse(message, verdict);
     }
 
     fn add_large(&self, large: NotedMessage) {

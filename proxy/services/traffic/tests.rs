@@ -36,7 +36,7 @@ impl Traffic {
         let address = refusal.address.as_deref().unwrap_or_default();
         let limit = Limit::new(ByteSize(refusal.limit), refusal.rule.clone());
         let message = NotedMessage::new(fields, refusal.direction, address, refusal.size, limit);
-        self.add_oversized(message, refusal.verdict, &refusal.ids);
+        self.add_oversized(message, refusal.verdict);
     }
 }
 

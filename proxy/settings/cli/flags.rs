@@ -308,8 +308,8 @@ declare_flags! {
     #[argh(option, arg_name = "DURATION", default = "Duration::from_mins(1)", from_str_fn(values::duration))]
     reload_interval: Duration,
 
-    /// an existing folder in which sizegate keeps the sizes that it has seen, so that suggest, plan and top
-    /// continue after a restart; without it, no file is written
+    /// an existing folder in which sizegate keeps the sizes that it has seen and its records of refusals, so that
+    /// they outlast a restart; without it, no file is written
     #[argh(option, arg_name = "DIR", from_str_fn(values::folder))]
     state_dir: Option<PathBuf>,
 

@@ -35,7 +35,7 @@ pub(crate) struct TopArgs {
     pub(crate) json: bool,
 
     /// show only the rows with this text in a user, client id, vhost, IP address or address, in any letter case
-    #[argh(option, arg_name = "TEXT")]
+    #[argh(option, arg_name = "TEXT", from_str_fn(filter))]
     pub(crate) filter: Option<String>,
 
     /// show these files of sizegate snapshot together; needs no running sizegate. Takes several files, and - for
@@ -48,13 +48,17 @@ pub(crate) struct TopArgs {
     pub(crate) listen: Option<String>,
 }
 
-/// List the latest messages that a running sizegate has refused, the newest first.
+/// List the latest messages that a running sizegate has refused or lost, the newest first.
 #[derive(Debug, FromArgs, ArgsInfo)]
 #[argh(subcommand, name = "refusals", help_triggers("-h", "--help", "help"))]
 pub(crate) struct RefusalsArgs {
     /// show only the records with this text in an id, a name or an address, and exact matches first
-    #[argh(option, arg_name = "TEXT")]
+    #[argh(option, arg_name = "TEXT", from_str_fn(filter))]
     pub(crate) filter: Option<String>,
+
+    /// show only the records of this last period, such as 15m or 2d
+    #[argh(option, arg_name = "DURATION", from_str_fn(window))]
+    pub(crate) since: Option<Duration>,
 
     /// print each record as a line of JSON, with the fields of the log
     #[argh(switch)]
@@ -164,6 +168,23 @@ fn window(word: &str) -> Result<Duration, String> {
         .filter(|it| !it.is_zero());
     time.ok_or_else(|| "expected a duration with a unit, such as 12h or 30d".to_owned())
 }
+
+fn filter(word: &str) -> Result<String, String> {
+    checked_filter(word).map_err(str::to_owned)
+}
+
+/// A filter from outside, or the error for one that is too long.
+pub(crate) fn checked_filter(filter: &str) -> Result<String, &'static str> {
+    match filter.len() <= MAX_FILTER {
+        true => Ok(filter.to_owned()),
+        false => {
+            Err("a filter may have at most 512 bytes; the first 256 bytes of an id find its record")
+        }
+    }
+}
+
+/// The most bytes of a filter. Each of its words costs a comparison with all records.
+pub(crate) const MAX_FILTER: usize = 512;
 
 fn port(word: &str) -> Result<u16, String> {
     let port = word.parse().ok().filter(|port| *port > 0);

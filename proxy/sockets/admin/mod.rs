@@ -1,18 +1,18 @@
 //! The admin port: health probes and metrics.
 
 pub(crate) mod http;
+mod pieces;
 #[cfg(test)]
 mod tests;
 
 use std::sync::Arc;
 
-use http_body_util::Full;
-use hyper::body::{Bytes, Incoming};
+use hyper::body::Incoming;
 use hyper::header::HOST;
 use hyper::{Method, Request, Response, StatusCode};
 use tokio::net::TcpListener;
 
-use self::http::{found, method_not_allowed, text};
+use self::http::{Body, found, method_not_allowed, text};
 use crate::services::Services;
 use crate::services::blocking::run_blocking;
 use crate::sockets::upstream::BrokerProbes;
@@ -30,11 +30,11 @@ impl AdminPort {
         let is_private =
             (listener.local_addr()).is_ok_and(|it| it.ip().to_canonical().is_loopback());
         let respond = move |request| self.clone().respond(request, is_private);
-        http::serve(listener, respond).await;
+        http::serve(listener, |it| it.uri().path() != "/metrics", respond).await;
     }
 
     /// A private port is one on loopback. Others are asked under the names of their hosts and services.
-    async fn respond(self, request: Request<Incoming>, is_private: bool) -> Response<Full<Bytes>> {
+    async fn respond(self, request: Request<Incoming>, is_private: bool) -> Response<Body> {
         let reads = matches!(*request.method(), Method::GET | Method::HEAD);
         // HAProxy's checks use OPTIONS and the path `/` by default.
         let checks = request.method() == Method::OPTIONS;

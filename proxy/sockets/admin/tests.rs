@@ -4,7 +4,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio::net::TcpStream;
 use tokio::time::sleep;
 
-use super::http::{CONNECTION_TIMEOUT, HEADER_TIMEOUT, MAX_CONNECTIONS};
+use super::http::{CONNECTION_TIMEOUT, HEADER_TIMEOUT, MAX_REQUESTS, MAX_SILENT};
 use super::*;
 
 fn admin() -> AdminPort {
@@ -164,7 +164,7 @@ async fn silent_clients_do_not_delay_a_probe() {
     let address = listener.local_addr().expect("an address");
     tokio::spawn(admin.serve(listener));
     let mut silent = Vec::new();
-    for _ in 0..MAX_CONNECTIONS {
+    for _ in 0..MAX_SILENT {
         silent.push(TcpStream::connect(address).await.expect("a connection"));
     }
     let start = tokio::time::Instant::now();
@@ -178,4 +178,58 @@ async fn silent_clients_do_not_delay_a_probe() {
     assert!(answer.starts_with("HTTP/1.1 200 OK\r\n"), "{answer}");
     // A kubelet's probe times out after a second. Several timeouts restart the container.
     assert!(start.elapsed() < HEADER_TIMEOUT / 2);
+}
+
+async fn request(address: std::net::SocketAddr, path: &str) -> TcpStream {
+    let mut stream = TcpStream::connect(address).await.expect("a connection");
+    let request = format!("GET {path} HTTP/1.1\r\nHost: a\r\n\r\n");
+    stream.write_all(request.as_bytes()).await.expect("room");
+    stream
+}
+
+async fn status(mut stream: TcpStream) -> String {
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer).await.expect("an answer");
+    answer.split(' ').nth(1).unwrap_or_default().to_owned()
+}
+
+#[tokio::test]
+async fn only_open_requests_count_and_one_beyond_them_gets_503() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let address = listener.local_addr().expect("an address");
+    let (arrived, mut arrivals) = tokio::sync::mpsc::unbounded_channel();
+    let release = tokio_util::sync::CancellationToken::new();
+    let released = release.clone();
+    let respond = move |request: Request<Incoming>| {
+        let (arrived, released) = (arrived.clone(), released.clone());
+        async move {
+            if request.uri() == "/slow" {
+                arrived.send(()).expect("the test runs");
+                released.cancelled().await;
+            }
+            text(StatusCode::OK, "ok")
+        }
+    };
+    tokio::spawn(http::serve(listener, |it| it.uri() == "/probe", respond));
+
+    let mut late = TcpStream::connect(address).await.expect("a connection");
+    let mut open = Vec::new();
+    for _ in 0..MAX_REQUESTS {
+        for _ in 0..3 {
+            assert_eq!(status(request(address, "/quick").await).await, "200");
+        }
+        open.push(request(address, "/slow").await);
+        arrivals.recv().await;
+    }
+    assert_eq!(status(request(address, "/quick").await).await, "503");
+    assert_eq!(status(request(address, "/probe").await).await, "200");
+
+    release.cancel();
+    for stream in open {
+        assert_eq!(status(stream).await, "200");
+    }
+    late.write_all(b"GET / HTTP/1.0\r\n\r\n")
+        .await
+        .expect("room");
+    assert_eq!(status(late).await, "200");
 }

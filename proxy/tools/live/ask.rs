@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 use super::facts::{LiveQuestion, VERSION};
 use super::socket;
 use crate::settings::cli::EarlyExit;
-use crate::settings::cli::subcommands::wanted_address;
+use crate::settings::cli::subcommands::{stray_argument, wanted_address};
 use crate::tools::report::Report;
 use crate::tools::report::collect::Suggestion;
 use crate::tools::report::records::FoundRecords;
@@ -77,8 +77,8 @@ impl Instance {
     /// The sizegate with the address that was typed after a command, or else the only one.
     pub(crate) fn find(command: &str, typed: Option<&str>) -> Result<Self, EarlyExit> {
         let failed = |why: String| EarlyExit::failed(format!("sizegate {command}: {why}"));
-        let wanted = typed
-            .map(|word| wanted_address(word).map_err(|why| failed(format!("{word:?}: {why}"))));
+        let wanted =
+            typed.map(|word| wanted_address(word).map_err(|_| stray_argument(command, word)));
         let found = match wanted.transpose()? {
             None => socket::find().map_err(|it| failed(it.to_string()))?,
             Some(wanted) => candidates(

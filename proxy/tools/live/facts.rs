@@ -11,10 +11,11 @@ use crate::services::blocking::{BlockingError, Turns, run_blocking};
 use crate::services::brokers::{RepeatedCut, RuleUse};
 use crate::services::names::without_signatures;
 use crate::services::traffic::{ProblemKind, ProblemReport};
+use crate::settings::cli::subcommands::checked_filter;
 use crate::sockets::upstream::BrokerProbes;
 use crate::tools::report::collect::{Suggestion, make_report};
 use crate::tools::report::observed::{Observed, Oversized};
-use crate::tools::report::records::{FoundRecords, MAX_FILTER, MAX_FOUND, MAX_NEWEST};
+use crate::tools::report::records::{FoundRecords, MAX_FOUND, MAX_NEWEST};
 use crate::tools::report::{Report, RuleReport};
 use crate::tools::shared::draft::size_text;
 use crate::tools::shared::state_caveats;
@@ -24,16 +25,11 @@ use crate::tools::snapshot;
 /// The key of a search in the query of a URL.
 pub(crate) const FILTER: &str = "filter";
 
-/// The search in a URL, as far as it is read; empty without one.
-pub(crate) fn filter_in(uri: &hyper::Uri) -> String {
+/// The search in a URL; empty without one.
+pub(crate) fn filter_in(uri: &hyper::Uri) -> Result<String, &'static str> {
     let mut query = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
     let (_, filter) = query.find(|(key, _)| key == FILTER).unwrap_or_default();
-    within_ceiling(&filter).to_owned()
-}
-
-fn within_ceiling(filter: &str) -> &str {
-    let (start, _) = filter.split_at(filter.floor_char_boundary(MAX_FILTER));
-    start
+    checked_filter(&filter)
 }
 
 /// Searches the records on another thread, after all earlier searches. Many at once would take the memory and the
@@ -102,7 +98,6 @@ impl Facts {
     }
 
     pub(crate) fn search(&self, filter: &str) -> FoundRecords {
-        let filter = within_ceiling(filter);
         FoundRecords::search(&self.services.refusals.records().list(), filter, MAX_FOUND)
     }
 
@@ -153,11 +148,12 @@ impl Facts {
 
         let (rules, unlisted_rules) = self.rules(policy);
         let oversized = traffic.latest_oversized().into_iter();
+        let records = self.services.refusals.records().list().records;
         let oversized = oversized.map(|entry| Oversized {
             message: entry.message,
             verdict: entry.verdict,
             has_several_clients: entry.has_several_clients,
-            ids: entry.ids,
+            ids: Vec::new(),
             node: None,
         });
 
@@ -189,7 +185,7 @@ impl Facts {
             classes,
             deliveries: brokers.share_limits(traffic.deliveries()),
             job_copies,
-            oversized: oversized.collect(),
+            oversized: oversized.map(|sum| sum.with_ids(&records)).collect(),
             largest: traffic.largest(),
             problems,
             rules,

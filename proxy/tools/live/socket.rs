@@ -20,7 +20,6 @@ use tracing::warn;
 use super::facts::{Facts, LiveQuestion};
 use crate::tools::Site;
 use crate::tools::report::collect::Suggestion;
-use crate::tools::report::records::MAX_FILTER;
 
 /// Opens the socket of the sizegate whose first listener has this address.
 pub(crate) fn bind(listen: &str) -> io::Result<UnixListener> {
@@ -74,11 +73,7 @@ fn question(byte: u8) -> LiveQuestion {
 /// The rest of a search. Its answer repeats the filter, so the caller notices if that was cut.
 async fn filter(stream: &mut tokio::net::UnixStream) -> String {
     let mut bytes = Vec::new();
-    _ = timeout(
-        TIMEOUT,
-        stream.take(MAX_FILTER as u64).read_to_end(&mut bytes),
-    )
-    .await;
+    _ = timeout(TIMEOUT, stream.take(LONGEST_SEARCH).read_to_end(&mut bytes)).await;
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
@@ -164,3 +159,5 @@ const LISTENERS: u8 = b'l';
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The most bytes of an answer.
 const LONGEST: u64 = 64 << 20;
+/// The most bytes of a search. That for the records of one client has three of its names.
+const LONGEST_SEARCH: u64 = 1_024;

@@ -12,8 +12,9 @@
 //! | `selector` | writes the selector of a client or a user, for the operator to copy |
 //! | `recency` | tells the problems and refusals that are happening from those that have ended |
 //! | `search` | decides by which names a filter finds each row |
-//! | `wanted` | compares these names with what was typed |
+//! | `wanted` | reads what was typed, and compares it with single names |
 //! | `records` | searches the records of refusals |
+//! | `latest_ids` | finds the ids of each sum of refusals in the records |
 //! | `timeline` | makes the rates and the slots of the report |
 
 mod address_rows;
@@ -21,6 +22,7 @@ pub(super) mod attention;
 pub(super) mod busiest;
 pub(super) mod collect;
 mod json;
+pub(super) mod latest_ids;
 pub(super) mod links;
 pub(super) mod marks;
 pub(super) mod observed;

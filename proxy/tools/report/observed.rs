@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use policy::{Direction, VerdictKind};
 
+use super::latest_ids::NamedRefusal;
 use super::{RuleReport, SourceReport};
 use crate::services::names::ClientKey;
 use crate::services::traffic::sizes::replay;
 use crate::services::traffic::{
-    ClientRow, EarlierStarts, Figures, Latest, LiveFigures, NamedRefusal, Note, NotedMessage,
-    ProblemKind, ProblemReport, SizeClass, Sums, TimelineCopy, UserSums,
+    ClientRow, EarlierStarts, Figures, Latest, LiveFigures, Note, NotedMessage, ProblemKind,
+    ProblemReport, SizeClass, Sums, TimelineCopy, UserSums,
 };
 
 /// The observations.

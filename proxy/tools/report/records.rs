@@ -1,16 +1,18 @@
-//! Searches the records of refusals, for `sizegate refusals`, `top` and the page.
+//! Searches the records, for `sizegate refusals`, `top`, the page and the pages of teams.
 //!
 //! A report has only the newest records, because the views ask for it every two seconds. They ask for a search separately.
 
+use std::cell::LazyCell;
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-use policy::SelectorKind as Kind;
+use policy::{Identity, NotedNames, SelectorKind as Kind, fold_case};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
-use super::search::{selector_terms, shown, terms};
-use super::wanted::{Match, Wanted};
-use crate::services::telemetry::{Account, Record, RecordList, Timestamp};
+use super::wanted::{Match, Wanted, Word};
+use crate::services::names::as_sent;
+use crate::services::telemetry::records::{Account, Gap, Record, RecordList, Timestamp};
 use crate::tools::shared::rich::{Run, Text};
 
 /// The answer to a search.
@@ -24,29 +26,40 @@ pub(crate) struct FoundRecords {
     /// Exact matches first, and otherwise the newest first.
     #[cfg_attr(test, ts(type = "Array<object>"))]
     pub(crate) records: Vec<Arc<Record>>,
-    /// No later refusal is missing, except for the senders in `shortened`.
+    /// No later record is missing, except for the senders in `shortened`.
     #[cfg_attr(test, ts(as = "String"))]
     pub(crate) complete_since: Timestamp,
     /// The senders that have lost later records, in words, each with the time of the latest of these.
     #[cfg_attr(test, ts(as = "Vec<(String, String)>"))]
     pub(crate) shortened: Vec<(String, Timestamp)>,
+    /// The earlier times of which records may be missing.
+    pub(crate) gaps: Vec<Gap>,
 }
 
 impl FoundRecords {
     /// Up to `most` records of a list that match a filter.
     pub(crate) fn search(list: &RecordList, filter: &str, most: usize) -> Self {
         let found = matching(&list.records, filter);
-        let senders = list.shortened.iter().take(MAX_NAMED + 1).enumerate();
-        let shortened = senders.map(|(at, (account, until))| match at {
-            MAX_NAMED => ("further senders".to_owned(), *until),
-            _ => (sender(account), *until),
-        });
+        let complete_since = list.coverage.complete_since();
+        let senders = list
+            .coverage
+            .shortened
+            .iter()
+            .filter(|(_, until)| *until > complete_since);
+        let shortened = senders
+            .take(MAX_NAMED + 1)
+            .enumerate()
+            .map(|(at, (account, until))| match at {
+                MAX_NAMED => ("further senders".to_owned(), *until),
+                _ => (sender(account), *until),
+            });
         Self {
             filter: filter.to_owned(),
             matches: found.len(),
             records: found.into_iter().take(most).cloned().collect(),
-            complete_since: list.complete_since,
+            complete_since,
             shortened: shortened.collect(),
+            gaps: list.coverage.gaps.clone(),
         }
     }
 
@@ -61,47 +74,141 @@ impl FoundRecords {
         for (sender, until) in &self.shortened {
             text = text + format!(". Those of {sender} are complete only after ") + moment(*until);
         }
+        for gap in latest_gaps(&self.gaps) {
+            text = text
+                + ". Some may be missing in the gap from "
+                + moment(gap.from)
+                + " to "
+                + moment(gap.until);
+            text = text + format!(", because {}", gap.cause.explanation());
+        }
         text + "."
     }
+}
+
+/// The gaps that a view names, the latest first.
+pub(crate) fn latest_gaps(gaps: &[Gap]) -> impl Iterator<Item = &Gap> {
+    gaps.iter().rev().take(MAX_NAMED)
 }
 
 /// The records that match a filter. Exact matches come first, and otherwise the order stays.
 pub(crate) fn matching<'a>(records: &'a [Arc<Record>], filter: &str) -> Vec<&'a Arc<Record>> {
     let wanted = Wanted::new(filter);
-    if wanted.is_empty() {
-        return records.iter().collect();
-    }
-
-    let judged = records.iter().map(|it| (wanted.compare(terms_of(it)), it));
+    let judged = records.iter().map(|it| (compare(&wanted, it), it));
     let mut found = Vec::from_iter(judged.filter(|(quality, _)| *quality != Match::Missing));
     found.sort_by_key(|(quality, _)| Reverse(*quality));
     found.into_iter().map(|(_, record)| record).collect()
 }
 
-/// Whether a filter matches whole names or ids of a record.
-pub(crate) fn is_exact(record: &Record, filter: &str) -> bool {
-    Wanted::new(filter).compare(terms_of(record)) == Match::Exact
+/// What a view says before the records of a search, if even the first one is no exact match. It quotes the filter.
+pub(crate) fn caveat(first: &Record, filter: &str, quoted: &str) -> Option<String> {
+    match compare(&Wanted::new(filter), first) {
+        Match::Exact => None,
+        Match::Shortened => Some("This is a shortened match, because a record keeps only the first 256 bytes of a name or an id.".to_owned()),
+        Match::Partial | Match::Missing => Some(format!("No record has exactly {quoted}.")),
+    }
 }
 
-fn terms_of(record: &Record) -> Vec<String> {
-    let (context, message) = (&record.context, &record.message);
-    let texts = [
-        &message.message_id,
-        &message.correlation_id,
-        &context.claimed_name,
+/// How well a search matches a record. All of its selectors have to match one reading of the names, as in a rule.
+pub(crate) fn compare(wanted: &Wanted, record: &Record) -> Match {
+    if wanted.is_empty() {
+        return Match::Exact;
+    }
+
+    let (sender, message) = (&record.sender, &record.message);
+    let (judged, peer) = (sender.judged(), sender.peer.ip().to_canonical().to_string());
+    let names = [
+        (Kind::Peer, Some(&peer)),
+        (Kind::Address, message.address.as_ref()),
+        (Kind::Client, judged.client.as_ref()),
+        (Kind::User, judged.own.user.as_ref()),
+        (Kind::Group, sender.group.as_ref()),
+        (Kind::Vhost, judged.own.vhost.as_ref()),
     ];
-    let peer = context.peer.ip();
-    let names = selector_terms(|kind| match kind {
-        Kind::Peer => Some(&peer),
-        Kind::Address => shown(&message.address),
-        Kind::Client => shown(&context.client),
-        Kind::User => shown(&context.user),
-        Kind::Group => shown(&context.group),
-        Kind::Vhost => shown(&context.vhost),
+    let names = Vec::from_iter(
+        names
+            .into_iter()
+            .filter_map(|(kind, name)| Some((kind, fold_case(name?)))),
+    );
+    let ids = Vec::from_iter(message.ids().map(|id| fold_case(id)));
+    let fields = LazyCell::new(|| Vec::from_iter(fields(record)));
+
+    let as_text = |word: &Word| {
+        let of_names = names
+            .iter()
+            .map(|(kind, name)| match word.compare_text(name) {
+                _ if word.spells(*kind, name) => Match::Exact,
+                // A rule for `user:7` does not match the address `cache/user:7`.
+                Match::Partial if word.kind.is_some() => Match::Missing,
+                quality => quality,
+            });
+        let of_ids = ids.iter().map(|id| word.compare_text(id));
+        let is_field =
+            word.field().is_some() && fields.iter().any(|(key, value)| word.is_field(key, value));
+        let best = of_names
+            .chain(of_ids)
+            .chain(is_field.then_some(Match::Exact));
+        best.fold(compare_rule(word, record), Match::max)
+    };
+
+    let address = message.address.as_deref().map(as_sent);
+    let client = judged.client.as_deref().map(as_sent);
+    let of_readings = judged.readings().map(|reading| {
+        let [vhost, user] = [&reading.vhost, &reading.user].map(|it| it.as_deref().map(as_sent));
+        let noted = NotedNames {
+            who: Identity {
+                peer: Some(sender.peer.ip()),
+                vhost: vhost.as_deref(),
+                user: user.as_deref(),
+                client: client.as_deref(),
+            },
+            groups: &reading.groups,
+            address: address.as_deref(),
+            syntax: sender.syntax(),
+            may_imply_vhost: reading.may_imply_vhost,
+        };
+        wanted.judge(
+            &|word| match word.selections.iter().any(|it| it.matches(&noted)) {
+                true => Match::Exact,
+                false => as_text(word),
+            },
+        )
     });
-    terms("text", texts.into_iter().flatten())
-        .chain(names)
-        .collect()
+    of_readings.max().unwrap_or(Match::Missing)
+}
+
+/// How well a word matches the rule that has refused a message.
+fn compare_rule(word: &Word, record: &Record) -> Match {
+    let Some(rule) = &record.event.rule else {
+        return Match::Missing;
+    };
+    // That rule may have matched what a record lacks, such as the queue of a delivery or a key in `CC`.
+    let mut selectors = word.selections.iter().map(policy::Selection::selector);
+    if selectors.any(|it| rule.selectors().contains(it)) {
+        return Match::Exact;
+    }
+
+    // Any other word, such as `limit`, would be a part of most rules.
+    let is_rule = word.text.starts_with("--") || word.text.contains('=');
+    let texts = [Some(&**rule), rule.argument()]
+        .into_iter()
+        .flatten()
+        .filter(|_| is_rule);
+    texts
+        .map(|text| word.compare_text(&fold_case(text)))
+        .max()
+        .unwrap_or(Match::Missing)
+}
+
+/// All fields of a record, with their names in the log.
+pub(crate) fn fields(record: &Record) -> impl Iterator<Item = (String, String)> + use<> {
+    let Ok(Value::Object(fields)) = serde_json::to_value(record.as_logged()) else {
+        unreachable!("a record is an object");
+    };
+    fields.into_iter().map(|(name, value)| match value {
+        Value::String(text) => (name, text),
+        other => (name, other.to_string()),
+    })
 }
 
 fn sender(account: &Account) -> String {
@@ -129,6 +236,4 @@ pub(crate) fn to_the_second(time: Timestamp) -> String {
 pub(crate) const MAX_NEWEST: usize = 20;
 /// The records in the answer to a view's search.
 pub(crate) const MAX_FOUND: usize = 200;
-/// The bytes of a filter that a running sizegate reads. Each word costs a comparison with all records.
-pub(crate) const MAX_FILTER: usize = 1_024;
 const MAX_NAMED: usize = 3;

@@ -480,17 +480,17 @@ fn of_client(
 }
 
 /// A term for each kind of selector that has a name. The caller's `match` makes the compiler ask for a new kind.
-pub(super) fn selector_terms<'a>(
+fn selector_terms<'a>(
     name: impl Fn(Kind) -> Option<&'a dyn Display>,
 ) -> impl Iterator<Item = String> {
     Kind::iter().flat_map(move |kind| terms(kind, name(kind)))
 }
 
-pub(super) fn shown(name: &Option<impl Display>) -> Option<&dyn Display> {
+fn shown(name: &Option<impl Display>) -> Option<&dyn Display> {
     Some(name.as_ref()?)
 }
 
-pub(super) fn terms(
+fn terms(
     kind: impl Display,
     values: impl IntoIterator<Item: Display>,
 ) -> impl Iterator<Item = String> {

@@ -15,11 +15,12 @@ use tokio::time::Instant;
 use super::format::{self, Spans, Ways};
 use crate::services::names::{ClientKey, bounded};
 use crate::services::traffic::{
-    ClientRow, ClientSums, Count, DatedSize, EarlierStarts, Figures, Latest, Load, MAX_IDS,
-    MAX_LINKED, MAX_OF_KIND, MAX_SHARERS, NamedRefusal, Note, NotedMessage, Peaks, ProblemReport,
-    RuleSizes, Sighting, SizeClass, Sums, UserSums,
+    ClientRow, ClientSums, Count, DatedSize, EarlierStarts, Figures, Latest, Load, MAX_LINKED,
+    MAX_OF_KIND, MAX_SHARERS, Note, NotedMessage, Peaks, ProblemReport, RuleSizes, Sighting,
+    SizeClass, Sums, UserSums,
 };
 use crate::tools::report::RuleReport;
+use crate::tools::report::latest_ids::{MAX_IDS, NamedRefusal};
 use crate::tools::report::observed::{Observed, Oversized};
 
 /// What the other snapshots and the clock add to one snapshot.

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use policy::{Direction, Policy, RuleLabel};
 use tokio::time::Instant;
@@ -25,6 +25,7 @@ use crate::tools::shared::state_caveats::is_lasting;
 #[derive(Debug, Default)]
 pub(crate) struct Restored {
     pub(crate) watched: Duration,
+    pub(crate) saved: Option<SystemTime>,
     /// The [`sizes_of`] its classes.
     pub(crate) sizes: Vec<u64>,
 }
@@ -47,6 +48,7 @@ pub(crate) fn restore(bytes: &[u8], services: &Services) -> Result<Restored, Str
         counting_changed_at: counting_change_age(&snapshot, policy).map(|age| loader.time(age)),
     };
     let watched = starts.watched;
+    let saved = UNIX_EPOCH.checked_add(Duration::from_millis(snapshot.source.taken_ms));
     let observed = load_with_upstreams(&loader, snapshot);
 
     let old = other_policy.as_ref().unwrap_or(policy);
@@ -63,7 +65,11 @@ pub(crate) fn restore(bytes: &[u8], services: &Services) -> Result<Restored, Str
         users: observed.users,
     };
     services.traffic.restore(starts, tables);
-    Ok(Restored { watched, sizes })
+    Ok(Restored {
+        watched,
+        saved,
+        sizes,
+    })
 }
 
 /// The largest size of each class, in their order.

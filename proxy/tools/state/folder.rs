@@ -1,18 +1,19 @@
 //! The folder of `--state-dir` and its files. Each call may wait for the disk.
 //!
-//! A file is replaced only while this process has the lock of the folder, and only if it still holds what this process
+//! A file is written only while this process has the lock of the folder, and only if it still holds what this process
 //! has last read or written. So neither a second process nor a volume that is mounted late loses anything.
 
+use std::fmt::Display;
 use std::fs::{self, File, OpenOptions, Permissions, TryLockError};
 use std::hash::{DefaultHasher, Hasher};
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, BufWriter, ErrorKind, Read, Take, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use rustix::fs::{Mode, OFlags, openat};
 
-use super::records::RECORDS_FILE;
+use super::journal::RECORDS_FILE;
 use crate::services::blocking::BlockingError;
 use crate::tools::snapshot;
 
@@ -28,10 +29,16 @@ pub(super) struct StoredFile {
     /// The [`Folder::identity`] at the last read or check.
     folder: Option<(u64, u64)>,
     /// The hash of the file as it was last read or written; none if there was no file.
-    known: Option<u64>,
+    known: Option<DefaultHasher>,
     /// The stamp of the file at that time.
     stamp: Option<Stamp>,
 }
+
+/// Hashes the bytes that it writes.
+pub(super) struct Hashing<W>(W, DefaultHasher);
+
+/// Where the lines of a file go.
+pub(super) type Output<'a> = BufWriter<Hashing<&'a File>>;
 
 /// The locks of a folder, which the kernel releases even after a crash.
 struct Lock {
@@ -61,6 +68,8 @@ pub(super) enum StateError {
     Unusable(String),
     #[error("cannot be written: {0}")]
     Write(#[from] io::Error),
+    #[error("cannot be written: {0}")]
+    NotOpened(rustix::io::Errno),
     #[error("was deleted; restart sizegate to forget its contents and save again")]
     Deleted,
     #[error("was changed by another program; restart sizegate to load it")]
@@ -71,18 +80,11 @@ pub(super) enum StateError {
     MemoryShort,
     #[error("has to wait: {0}")]
     NotRun(BlockingError),
-    /// The error concerns the records.
-    #[error(transparent)]
-    Records(Box<Self>),
 }
 
-impl StateError {
-    /// The name of its file.
-    pub(super) fn file(&self) -> &'static str {
-        match self {
-            Self::Records(_) => RECORDS_FILE,
-            _ => FILE,
-        }
+impl StoredFile {
+    pub(super) fn len(&self) -> u64 {
+        self.stamp.as_ref().map_or(0, |stamp| stamp.length)
     }
 }
 
@@ -104,15 +106,24 @@ impl Folder {
         &self,
         name: &'static str,
     ) -> Result<(StoredFile, Option<Vec<u8>>), StateError> {
-        let stamp = stamp(&self.path_of(name));
-        let bytes = read(&self.path_of(name))?;
+        let (file, opened) = self.open_file(name)?;
+        let bytes = opened.map(|_| snapshot::read(&self.path_of(name)));
+        Ok((file, bytes.transpose().map_err(StateError::Unusable)?))
+    }
+
+    /// Also opens the file for reading, if it exists.
+    pub(super) fn open_file(
+        &self,
+        name: &'static str,
+    ) -> Result<(StoredFile, Option<Take<File>>), StateError> {
+        let path = self.path_of(name);
         let file = StoredFile {
             name,
             folder: self.identity(),
-            known: bytes.as_deref().map(hash),
-            stamp,
+            stamp: stamp(&path),
+            known: hash(&path)?,
         };
-        Ok((file, bytes))
+        Ok((file, open(&path)?))
     }
 
     /// Finds a full or read-only disk long before the first save.
@@ -122,7 +133,7 @@ impl Folder {
             _ = fs::set_permissions(self.path_of(name), Permissions::from_mode(PRIVATE));
         }
 
-        let written = self.write_draft(b"\n");
+        let written = self.write_draft(|out| out.write_all(b"\n"));
         self.remove_draft();
         written?;
         Ok(())
@@ -132,19 +143,66 @@ impl Folder {
     pub(super) fn replace(
         &mut self,
         file: &mut StoredFile,
-        bytes: &[u8],
+        write: impl FnOnce(&mut Output<'_>) -> io::Result<()>,
     ) -> Result<(), StateError> {
         self.follow_mount()?;
         self.check_unchanged(file)?;
 
         let path = self.path_of(file.name);
-        self.write_draft(bytes)
-            .and_then(|draft| draft.sync_all())
-            .and_then(|()| fs::rename(self.path.join(DRAFT), &path))
-            .inspect_err(|_| self.remove_draft())?;
-        file.known = Some(hash(bytes));
+        let written = self.write_draft(write).and_then(|(draft, hash)| {
+            draft.sync_all()?;
+            fs::rename(self.path.join(DRAFT), &path)?;
+            Ok(hash)
+        });
+        file.known = Some(written.inspect_err(|_| self.remove_draft())?);
         file.stamp = stamp(&path);
         Ok(sync_folder(&self.lock.folder)?)
+    }
+
+    /// Adds to the end of a file, or else leaves it as it was. Only a durable addition survives a power cut for sure.
+    pub(super) fn append(
+        &mut self,
+        file: &mut StoredFile,
+        is_durable: bool,
+        write: impl FnOnce(&mut Output<'_>) -> io::Result<()>,
+    ) -> Result<(), StateError> {
+        let opened = self.open_for_change(file)?;
+        let written = write_to(&opened, file.known.clone().unwrap_or_default(), write);
+        if written.is_err() {
+            _ = opened.set_len(file.len());
+        }
+        file.stamp = stamp(&self.path_of(file.name));
+        file.known = Some(written?);
+        if is_durable {
+            opened.sync_data()?;
+        }
+        Ok(())
+    }
+
+    /// Removes the end of a file.
+    pub(super) fn truncate(&mut self, file: &mut StoredFile, len: u64) -> Result<(), StateError> {
+        let opened = self.open_for_change(file)?;
+        opened.set_len(len)?;
+        (*file, _) = self.open_file(file.name)?;
+        Ok(opened.sync_data()?)
+    }
+
+    /// Copies a file within the folder, and returns the path of the copy.
+    pub(super) fn copy(&self, name: &str, copy: &str) -> Result<PathBuf, StateError> {
+        let written =
+            self.write_draft(|out| io::copy(&mut File::open(self.path_of(name))?, out).map(drop));
+        let renamed = written.and_then(|_| fs::rename(self.path.join(DRAFT), self.path_of(copy)));
+        renamed.inspect_err(|_| self.remove_draft())?;
+        Ok(self.path_of(copy))
+    }
+
+    fn open_for_change(&mut self, file: &mut StoredFile) -> Result<File, StateError> {
+        self.follow_mount()?;
+        self.check_unchanged(file)?;
+        // A link could lead to a file of another program.
+        let flags = OFlags::WRONLY | OFlags::APPEND | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        let opened = openat(&self.lock.folder, file.name, flags, Mode::empty());
+        Ok(opened.map_err(StateError::NotOpened)?.into())
     }
 
     /// The device and the inode of the locked folder.
@@ -154,7 +212,7 @@ impl Folder {
     }
 
     /// Locks the folder that the path leads to now.
-    fn follow_mount(&mut self) -> Result<(), StateError> {
+    pub(super) fn follow_mount(&mut self) -> Result<(), StateError> {
         let current = fs::metadata(&self.path).map_err(StateError::Folder)?;
         if self.identity() != Some((current.dev(), current.ino())) {
             // The locked file may have been moved to the new folder, where it would keep this process out.
@@ -175,8 +233,8 @@ impl Folder {
             return Ok(());
         }
 
-        match read(&path)?.as_deref().map(hash) {
-            found if found == file.known => Ok(()),
+        match hash(&path)?.as_ref().map(Hasher::finish) {
+            found if found == file.known.as_ref().map(Hasher::finish) => Ok(()),
             Some(_) => Err(StateError::Changed),
             // The operator wants to forget its contents, and the save at the stop must not bring them back.
             None if is_same_folder => Err(StateError::Deleted),
@@ -187,16 +245,19 @@ impl Folder {
         }
     }
 
-    fn write_draft(&self, bytes: &[u8]) -> io::Result<File> {
+    fn write_draft(
+        &self,
+        write: impl FnOnce(&mut Output<'_>) -> io::Result<()>,
+    ) -> io::Result<(File, DefaultHasher)> {
         // An existing draft could be a link, or could have other permissions.
         self.remove_draft();
-        let mut draft = OpenOptions::new()
+        let draft = OpenOptions::new()
             .write(true)
             .create_new(true)
             .mode(PRIVATE)
             .open(self.path.join(DRAFT))?;
-        draft.write_all(bytes)?;
-        Ok(draft)
+        let hash = write_to(&draft, DefaultHasher::new(), write)?;
+        Ok((draft, hash))
     }
 
     /// Usually there is none. One that cannot be removed makes the next save fail.
@@ -248,11 +309,39 @@ pub(super) fn sync_folder(folder: &File) -> io::Result<()> {
     })
 }
 
-fn read(file: &Path) -> Result<Option<Vec<u8>>, StateError> {
-    match fs::symlink_metadata(file) {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        _ => snapshot::read(file).map(Some).map_err(StateError::Unusable),
+impl<W: Write> Write for Hashing<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let len = self.0.write(bytes)?;
+        self.1.write(bytes.split_at(len).0);
+        Ok(len)
     }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
+}
+
+/// Returns the hash that continues an earlier one with the written bytes.
+fn write_to(
+    file: &File,
+    earlier: DefaultHasher,
+    write: impl FnOnce(&mut Output<'_>) -> io::Result<()>,
+) -> io::Result<DefaultHasher> {
+    let mut out = BufWriter::new(Hashing(file, earlier));
+    write(&mut out)?;
+    Ok(out.into_inner()?.1)
+}
+
+/// None if there is no such file.
+fn open(path: &Path) -> Result<Option<Take<File>>, StateError> {
+    match fs::symlink_metadata(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        _ => Ok(Some(File::open(path).map_err(unreadable)?.take(MAX_READ))),
+    }
+}
+
+fn unreadable(error: impl Display) -> StateError {
+    StateError::Unusable(format!("cannot be read: {error}"))
 }
 
 pub(super) fn stamp(file: &Path) -> Option<Stamp> {
@@ -265,10 +354,13 @@ pub(super) fn stamp(file: &Path) -> Option<Stamp> {
     })
 }
 
-fn hash(bytes: &[u8]) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    hasher.write(bytes);
-    hasher.finish()
+fn hash(path: &Path) -> Result<Option<DefaultHasher>, StateError> {
+    let Some(mut file) = open(path)? else {
+        return Ok(None);
+    };
+    let mut hashing = Hashing(io::sink(), DefaultHasher::new());
+    io::copy(&mut file, &mut hashing).map_err(unreadable)?;
+    Ok(Some(hashing.1))
 }
 
 pub(super) const FILE: &str = "state.json";
@@ -276,3 +368,5 @@ pub(super) const LOCK: &str = "state.lock";
 pub(super) const DRAFT: &str = "state.json.new";
 /// The file has the names of clients, and a name can be a secret.
 const PRIVATE: u32 = 0o600;
+/// Far more than any of these files has. A link may lead to a device without an end.
+const MAX_READ: u64 = 256 << 20;

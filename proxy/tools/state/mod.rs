@@ -7,15 +7,18 @@
 //! | --- | --- |
 //! | `saver` | decides when to load and to save |
 //! | `folder` | locks the folder, and replaces its files |
-//! | `records` | loads and saves the records of refusals |
+//! | `journal` | loads and appends the records of refusals |
 //! | `snapshot::restore` | returns the sizes to the tables and the rules |
 
 mod folder;
-mod records;
+mod journal;
+#[cfg(test)]
+mod journal_tests;
 mod saver;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -29,6 +32,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 use self::folder::{FILE, StateError};
+use self::journal::RECORDS_FILE;
 use self::saver::{CHECK_INTERVAL, Occasion, Saver};
 use super::live::facts::Facts;
 use crate::services::Services;
@@ -42,8 +46,8 @@ pub(crate) struct State {
     services: Arc<Services>,
     /// Only a blocking thread may lock it, because it stays locked while the disk hangs.
     saver: Mutex<Saver>,
-    /// The failure that was last logged, while it lasts.
-    failure: Mutex<Option<String>>,
+    /// The failure that was last logged for each file, while it lasts.
+    failures: Mutex<BTreeMap<&'static str, String>>,
     first_attempt: CancellationToken,
 }
 
@@ -54,7 +58,7 @@ impl State {
             folder: folder.to_owned(),
             services: Arc::clone(&facts.services),
             saver: Mutex::new(Saver::new(folder.to_owned(), facts, Instant::now())),
-            failure: Mutex::default(),
+            failures: Mutex::default(),
             first_attempt: CancellationToken::new(),
         })
     }
@@ -79,8 +83,22 @@ impl State {
         }
 
         // The drain frees memory, so a save that had to wait may succeed before the process is killed.
-        while self.step(Occasion::Drain).await.is_none() && lock(&self.failure).is_some() {
+        while self.step(Occasion::Drain).await.is_none() && lock(&self.failures).contains_key(FILE)
+        {
             sleep(DRAIN_RETRY).await;
+        }
+    }
+
+    /// Appends each new record, also during the shutdown.
+    pub(crate) async fn keep_records(self: Arc<Self>) {
+        loop {
+            self.services.refusals.records().changed().await;
+            sleep(RECORDS_PAUSE).await;
+            // A full disk is tried again with the next check.
+            let has_failed = lock(&self.failures).contains_key(RECORDS_FILE);
+            if !has_failed && let Some(hanging) = self.step(Occasion::Records).await {
+                _ = hanging.await;
+            }
         }
     }
 
@@ -96,38 +114,49 @@ impl State {
     /// Runs a step on another thread. Returns that step if it has not ended after [`MAX_WAIT`].
     async fn step(self: &Arc<Self>, occasion: Occasion) -> Option<JoinHandle<()>> {
         let state = Arc::clone(self);
+        let name = if occasion == Occasion::Records {
+            RECORDS_FILE
+        } else {
+            FILE
+        };
         let mut step = tokio::spawn(async move {
             let shared = Arc::clone(&state);
             let stepped = run_blocking(move || {
                 let mut saver = lock(&shared.saver);
-                shared.report(saver.step(occasion, Instant::now()));
+                if occasion != Occasion::Records {
+                    shared.report(FILE, saver.step(occasion, Instant::now()));
+                }
+                shared.report(RECORDS_FILE, saver.step_records(occasion, Instant::now()));
             });
             if let Err(error) = stepped.await {
-                state.report(Err(StateError::NotRun(error)));
+                state.report(name, Err(StateError::NotRun(error)));
             }
         });
 
         if timeout(MAX_WAIT, &mut step).await.is_ok() {
             return None;
         }
-        self.report(Err(StateError::Hanging));
+        self.report(name, Err(StateError::Hanging));
         Some(step)
     }
 
     /// Shows a result in the metric, in `top` and in the log, unless it repeats the last one.
-    fn report(&self, result: Result<(), StateError>) {
-        let name = result.as_ref().err().map_or(FILE, StateError::file);
+    fn report(&self, name: &'static str, result: Result<(), StateError>) {
         let failure = result.err().map(|error| format!("{name} {error}"));
-        let mut last = lock(&self.failure);
-        if *last == failure {
+        let mut failures = lock(&self.failures);
+        let last = match failure.clone() {
+            Some(failure) => failures.insert(name, failure),
+            None => failures.remove(name),
+        };
+        if last == failure {
             return;
         }
 
         let kind = ProblemKind::StateNotSaved;
         let usable = &self.services.metrics.families.state_usable;
-        usable.set(failure.is_none().into());
+        usable.set(failures.is_empty().into());
         let problems = self.services.traffic.problems();
-        problems.replace(&kind, failure.iter().cloned());
+        problems.replace(&kind, failures.values().cloned());
 
         let file = self.folder.join(name);
         let file = file.display();
@@ -135,10 +164,11 @@ impl State {
             Some(error) => warn!(%file, error, "{kind}"),
             None => info!(%file, "state usable again"),
         }
-        *last = failure;
     }
 }
 
 /// The longest delay of a stop, and of the first answer to `sizegate top`. The startup probes allow five seconds.
 const MAX_WAIT: Duration = Duration::from_secs(3);
 const DRAIN_RETRY: Duration = Duration::from_secs(1);
+/// The records of this time share one write.
+const RECORDS_PAUSE: Duration = Duration::from_millis(500);

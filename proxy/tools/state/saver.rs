@@ -1,13 +1,14 @@
 //! Decides when the state is loaded and saved. It may wait for the disk, so no thread that serves clients may call it.
 
+use std::io::Write;
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use tokio::time::Instant;
 use tracing::info;
 
 use super::folder::{FILE, Folder, Stamp, StateError, StoredFile, stamp};
-use super::records::RecordSaver;
+use super::journal::Journal;
 use crate::tools::live::facts::Facts;
 use crate::tools::snapshot;
 
@@ -15,9 +16,13 @@ use crate::tools::snapshot;
 pub(super) struct Saver {
     path: PathBuf,
     facts: Facts,
-    /// None until the old state is loaded, so nothing can be written before that.
-    folder: Option<(Folder, StoredFile)>,
-    records: RecordSaver,
+    /// None until it is locked.
+    folder: Option<Folder>,
+    /// None until the old sizes are loaded, so nothing can be written before that.
+    file: Option<StoredFile>,
+    /// When those were saved.
+    last_run: Option<SystemTime>,
+    journal: Journal,
     /// A file that is no usable snapshot, and the cause. Parsing it again would only take memory.
     damaged: Option<(Stamp, String)>,
     /// The [`largest_sizes`] in the file; none if it may lack some.
@@ -33,6 +38,8 @@ pub(super) struct Saver {
 pub(super) enum Occasion {
     /// The start, and then each [`CHECK_INTERVAL`].
     Check,
+    /// There are new records. The sizes wait for the next check.
+    Records,
     /// The shutdown begins. The process may be killed before it ends.
     Drain,
     Stop,
@@ -45,7 +52,9 @@ impl Saver {
             path,
             facts,
             folder: None,
-            records: RecordSaver::default(),
+            file: None,
+            last_run: None,
+            journal: Journal::new(now),
             damaged: None,
             saved_sizes: None,
             saved_at: now,
@@ -53,20 +62,21 @@ impl Saver {
         }
     }
 
-    /// Loads the state unless that has happened, and saves it if that is due. The next step repeats a failed one.
-    pub(super) fn step(&mut self, occasion: Occasion, now: Instant) -> Result<(), StateError> {
-        let sizes = self.step_sizes(occasion, now);
-        let Some((folder, _)) = &mut self.folder else {
-            return sizes;
+    /// Loads the records unless that has happened, and saves the new ones. It waits for [`Saver::step`] to lock the folder.
+    pub(super) fn step_records(
+        &mut self,
+        occasion: Occasion,
+        now: Instant,
+    ) -> Result<(), StateError> {
+        let Some(folder) = &mut self.folder else {
+            return Ok(());
         };
-        let records = self
-            .records
-            .step(folder, &self.facts.services, (occasion, now));
-        sizes.and(records.map_err(|error| StateError::Records(error.into())))
+        (self.journal).step(folder, &self.facts.services, self.last_run, (occasion, now))
     }
 
-    fn step_sizes(&mut self, occasion: Occasion, now: Instant) -> Result<(), StateError> {
-        if self.folder.is_none() {
+    /// Loads the sizes unless that has happened, and saves them if that is due. The next step repeats a failed one.
+    pub(super) fn step(&mut self, occasion: Occasion, now: Instant) -> Result<(), StateError> {
+        if self.file.is_none() {
             self.load()?;
         }
         if occasion == Occasion::Check && now < self.paused_until {
@@ -78,7 +88,12 @@ impl Saver {
         let is_due = occasion == Occasion::Stop
             || sizes != self.saved_sizes
             || now >= self.saved_at + MAX_PAUSE;
-        if let Some((folder, file)) = self.folder.as_mut().filter(|_| is_due) {
+        if let Some((folder, file)) = self
+            .folder
+            .as_mut()
+            .zip(self.file.as_mut())
+            .filter(|_| is_due)
+        {
             // A burst brings new sizes just when its clients need the memory. At the stop, they have all left.
             if occasion != Occasion::Stop
                 && self.facts.services.memory.is_too_short_for(SAVE_MEMORY)
@@ -86,7 +101,7 @@ impl Saver {
                 return Err(StateError::MemoryShort);
             }
 
-            folder.replace(file, self.facts.snapshot().as_bytes())?;
+            folder.replace(file, |out| out.write_all(self.facts.snapshot().as_bytes()))?;
             self.saved_sizes = sizes;
             self.saved_at = now;
             self.paused_until = now + MIN_PAUSE;
@@ -103,7 +118,10 @@ impl Saver {
             return Err(StateError::Unusable(cause.clone()));
         }
 
-        let folder = Folder::open(&self.path)?;
+        let folder = match &mut self.folder {
+            Some(folder) => folder.follow_mount().map(|()| folder)?,
+            none => none.insert(Folder::open(&self.path)?),
+        };
         let (stored, bytes) = folder.read(FILE)?;
         let services = &self.facts.services;
         let restored = bytes.map(|bytes| snapshot::restore(&bytes, services));
@@ -118,7 +136,8 @@ impl Saver {
         let watched_seconds = restored.watched.as_secs();
         info!(file = %file.display(), watched_seconds, "state loaded");
 
-        self.folder.insert((folder, stored)).0.prepare()?;
+        (self.file, self.last_run) = (Some(stored), restored.saved);
+        folder.prepare()?;
         self.saved_sizes = Some(restored.sizes);
         Ok(())
     }
@@ -132,7 +151,7 @@ fn largest_sizes(facts: &Facts) -> Vec<u64> {
 
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// The check after this pause still saves a new size within a minute.
-pub(super) const MIN_PAUSE: Duration = Duration::from_secs(45);
+const MIN_PAUSE: Duration = Duration::from_secs(45);
 /// Dates and the watched time are not worth more writes to an SD card.
 const MAX_PAUSE: Duration = Duration::from_hours(1);
 /// The heap that a snapshot of full tables takes for a moment.

@@ -6,34 +6,37 @@ use aws_lc_rs::digest::{SHA256, digest};
 use data_encoding::BASE64;
 use hyper::header::HeaderValue;
 use maud::{DOCTYPE, Html, html};
-use policy::Direction;
+use policy::VerdictKind;
 
 use super::RECORDS_FILE;
 use super::explanation::{exact_size, explain};
-use super::view::{LimitMet, SeenMessage, TeamRefusals};
-use crate::services::telemetry::{Record, Timestamp};
+use super::limits::{Applied, Concerned, Restriction, SeenMessage, TeamLimits};
+use super::records::{MAX_SHOWN, TeamRecords};
+use crate::services::telemetry::records::{Record, Timestamp};
+use crate::settings::cli::subcommands::MAX_FILTER;
 use crate::tools::live::facts::FILTER;
-use crate::tools::report::records::to_the_second;
+use crate::tools::report::records::{caveat, latest_gaps, to_the_second};
 use crate::tools::shared::text::printable;
 
-pub(super) fn page(refusals: &TeamRefusals<'_>, limits: &[LimitMet]) -> Html {
+pub(super) fn page(refusals: &TeamRecords, limits: &TeamLimits) -> Html {
+    let team = refusals.team.to_string();
     html! {
         (DOCTYPE)
         html lang="en" {
             head {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
-                title { "Refusals for " (printable(&refusals.team)) " · sizegate" }
+                title { "Refusals for " (printable(&team)) " · sizegate" }
                 style { (Html::from_already_escaped(style())) }
             }
             body {
                 header {
-                    h1 { "Refusals for " (name(&refusals.team)) }
+                    h1 { "Refusals for " (name(&team)) }
                     p.quiet {
                         "sizegate keeps oversized messages away from your broker. "
                         a href="#limits" { "See your limits" } "."
                     }
-                    (search(refusals.filter))
+                    (search(&refusals.filter))
                 }
                 main {
                     section #refusals { (refusal_list(refusals)) }
@@ -57,45 +60,55 @@ fn search(filter: &str) -> Html {
     html! {
         form role="search" {
             label for=(FILTER) { "Message id, correlation id, address, user or client" }
-            input id=(FILTER) name=(FILTER) type="search" value=(filter);
+            input id=(FILTER) name=(FILTER) type="search" maxlength=(MAX_FILTER) value=(filter);
             button { "Search" }
             @if !filter.is_empty() { a href="./" { "Show all" } }
         }
     }
 }
 
-fn refusal_list(refusals: &TeamRefusals<'_>) -> Html {
-    let (records, filter) = (&refusals.records, refusals.filter);
+fn refusal_list(refusals: &TeamRecords) -> Html {
+    let (matches, filter) = (refusals.numbers.len(), &refusals.filter);
     let encoded = String::from_iter(form_urlencoded::byte_serialize(filter.as_bytes()));
     let json = format!("{RECORDS_FILE}?{FILTER}={encoded}");
+    let quoted = format!("\u{2068}\"{}\"\u{2069}", printable(filter));
+    let caveat = refusals
+        .first
+        .first()
+        .and_then(|it| caveat(it, filter, &quoted));
 
     html! {
+        @if let Some(caveat) = &caveat { p.card { strong { (caveat) } } }
         h2 {
-            @match records.len() {
+            @match matches {
                 0 => "No record",
                 1 => "1 record",
                 several => { (several) " records" }
             }
-            @if !filter.is_empty() { " for " (name(filter)) }
+            @if !filter.is_empty() { @if caveat.is_some() { " similar to " } @else { " for " } (name(filter)) }
         }
         p.quiet {
             "The records are complete since " (time(refusals.complete_since)) ". "
-            @if records.len() > MAX_SHOWN { "This page shows the first " (MAX_SHOWN) ", so search for the others. " }
+            @for gap in latest_gaps(&refusals.gaps) {
+                "Some may be missing in the gap from " (time(gap.from)) " to " (time(gap.until))
+                ", because " (gap.cause.explanation()) ". "
+            }
+            @if matches > MAX_SHOWN { "This page shows the first " (MAX_SHOWN) ", so search for the others. " }
             a href=(json) { "Get them as JSON" } "."
         }
-        @if records.is_empty() {
+        @if matches == 0 {
             p.card {
-                "If a message is missing, note that two kinds of refusals have no record here. "
-                "Your library may have withheld the message, because it knew the limit. "
-                "Or an MQTT client may have sent it before the broker had accepted its login, and then the operator has the record."
+                "If a message is missing, note that your library may have withheld it, because it knew the limit. "
+                "If the broker never accepted its login, only the operator has its record. "
+                @if !refusals.has_any { "The name in the title must be exact, also in its capitals and slashes." }
             }
         }
-        @for record in records.iter().take(MAX_SHOWN) { (refusal(record)) }
+        @for record in &refusals.first { (refusal(record)) }
     }
 }
 
 fn refusal(record: &Record) -> Html {
-    let (context, message) = (&record.context, &record.message);
+    let (sender, message) = (&record.sender, &record.message);
     let explanation = explain(record);
     let title = [
         &message.message_id,
@@ -104,27 +117,31 @@ fn refusal(record: &Record) -> Html {
     ];
     let title = title.into_iter().flatten().find(|text| !text.is_empty());
 
-    let peer = context.peer.ip().to_canonical().to_string();
+    let peer = sender.peer.ip().to_canonical().to_string();
     let facts = [
         ("Message id", message.message_id.as_deref()),
         ("Correlation id", message.correlation_id.as_deref()),
         ("Address", message.address.as_deref()),
-        ("Vhost", context.vhost.as_deref()),
-        ("User", context.user.as_deref()),
-        ("Client", context.client.as_deref()),
+        ("Vhost", sender.vhost.as_deref()),
+        ("User", sender.user.as_deref()),
+        ("Client", sender.client.as_deref()),
         ("IP address", Some(&*peer)),
-        ("Limit set by", Some(&*context.rule)),
+        ("Limit set by", record.event.rule.as_deref()),
     ];
 
     html! {
         article.card {
             h3 {
-                @if explanation.has_passed { span.passed { "Passed" } } @else { span.refused { "Refused" } }
-                " " (name(title.map_or("a message", String::as_str)))
+                @match record.event.verdict {
+                    VerdictKind::WouldDeny => span.passed { "Forwarded" },
+                    VerdictKind::Denied => span.refused { "Refused" },
+                    VerdictKind::Allowed => span.refused { "Lost" },
+                }
+                " " (name(title.map_or(if record.messages > 1 { "messages" } else { "a message" }, String::as_str)))
             }
             p.quiet {
                 (time(record.timestamp))
-                @if record.messages > 1 { ", " (record.messages) " equal messages" }
+                @if record.messages > 1 { ", " (record.messages) " messages" }
             }
             p { (explanation.cause) }
             p { strong { "What to do: " } (explanation.advice) }
@@ -139,30 +156,57 @@ fn refusal(record: &Record) -> Html {
     }
 }
 
-fn limit_list(limits: &[LimitMet]) -> Html {
+fn limit_list(limits: &TeamLimits) -> Html {
     html! {
         h2 { "Your limits" }
         p.quiet {
-            @if limits.is_empty() {
-                "sizegate has no sample of your messages yet, so it cannot tell which limits apply."
-            } @else {
-                "These limits apply to the messages that sizegate has sampled. On a busy site, a larger message may be missing."
-            }
+            "These rules are in force now. One that also concerns other teams appears once a client of yours has met it. "
+            "The largest messages are samples."
+            @if limits.len() > MAX_SHOWN { " This page shows " (MAX_SHOWN) " of your " (limits.len()) " limits." }
         }
-        @for met in limits {
-            article.card {
-                h3 {
-                    @match (met.direction, met.limit) {
-                        (Direction::ToBroker, 0) => "Send without a limit",
-                        (Direction::ToBroker, limit) => { "Send up to " (exact_size(limit)) }
-                        (Direction::ToClient, limit) => { "Receive up to " (exact_size(limit)) }
-                    }
+        @for (applied, concerned) in limits.iter().take(MAX_SHOWN) { (limit(applied, concerned)) }
+    }
+}
+
+fn limit(applied: &Applied, concerned: &Concerned) -> Html {
+    let effect = match (&applied.restriction, applied.is_trial) {
+        (Restriction::Denied, false) => {
+            "The operator keeps these clients out, so their login fails."
+        }
+        (Restriction::Denied, true) => "This is a trial. These clients can still log in.",
+        (_, true) => {
+            "This is a trial. sizegate does not enforce it yet, and only notes what exceeds it."
+        }
+        (Restriction::Rate { refuses: true, .. }, _) => "Further messages are refused.",
+        (Restriction::Rate { .. }, _) => "Further messages are delayed.",
+        _ => "",
+    };
+    let names = &concerned.names;
+
+    html! {
+        article.card {
+            h3 {
+                @if applied.is_trial { span.passed { "Trial" } " " }
+                @match &applied.restriction {
+                    Restriction::Denied => span.refused { "Denied" },
+                    Restriction::Send(u64::MAX) => "Send without a limit",
+                    Restriction::Send(limit) => { "Send up to " (exact_size(*limit)) }
+                    Restriction::Receive(limit) => { "Receive up to " (exact_size(*limit)) }
+                    Restriction::Rate { rate, .. } => { "Send at a rate of up to " (rate) }
+                    Restriction::Connections(most) => { "Connections: up to " (most) }
                 }
-                dl {
-                    dt { "Set by" } dd { (name(&met.rule)) }
-                    @if let Some(message) = &met.largest_within { dt { "Largest that fits" } dd { (seen(message)) } }
-                    @if let Some(message) = &met.largest_over { dt { "Largest over it" } dd { (seen(message)) } }
+            }
+            @if !effect.is_empty() { p { (effect) } }
+            dl {
+                dt { "Applies to" }
+                dd {
+                    @for (at, own) in names.iter().take(MAX_NAMES).enumerate() { @if at > 0 { ", " } (name(own)) }
+                    @if names.len() > MAX_NAMES { ", " (names.len() - MAX_NAMES) " more" }
+                    @if concerned.has_others { @if !names.is_empty() { ", and " } "each client without a rule of its own" }
                 }
+                dt { "Set by" } dd { (name(&applied.rule)) }
+                @if let Some(message) = &concerned.largest_within { dt { "Largest that fits" } dd { (seen(message)) } }
+                @if let Some(message) = &concerned.largest_over { dt { "Largest over it" } dd { (seen(message)) } }
             }
         }
     }
@@ -189,5 +233,5 @@ fn style() -> String {
     include_str!("style.css").replace('\r', "")
 }
 
-/// A longer list answers no question, and the search finds the others.
-pub(super) const MAX_SHOWN: usize = 50;
+/// The most users that one limit names.
+const MAX_NAMES: usize = 40;

@@ -1,4 +1,3 @@
-use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use http_body_util::BodyExt;
@@ -6,10 +5,10 @@ use policy::{AddressSyntax, Direction};
 use serde_json::{Value, json};
 
 use super::explanation::explain;
-use super::markup::MAX_SHOWN;
-use super::view::SHARED_RULE;
+use super::members::SHARED_RULE;
+use super::records::MAX_SHOWN;
 use super::*;
-use crate::services::telemetry::{Record, Timestamp};
+use crate::services::telemetry::records::{Record, Timestamp};
 use crate::tools::tests::site::TestSite;
 
 /// A refusal in AMQP 0-9-1, with these fields instead of the usual ones.
@@ -34,7 +33,7 @@ fn site_with(records: impl IntoIterator<Item = Value>) -> TestSite {
 }
 
 async fn get(site: &TestSite, path: &str) -> (u16, String) {
-    let response = answer(&path.parse().unwrap(), &site.node.0.services);
+    let response = respond(&path.parse().unwrap(), Arc::clone(&site.node.0.services)).await;
     let status = response.status().as_u16();
     let body = response.into_body().collect().await.unwrap().to_bytes();
     (status, String::from_utf8(body.into()).unwrap())
@@ -154,8 +153,8 @@ async fn no_answer_changes_with_the_traffic_of_another_team() {
     site.pass(["lab", "app", "c"], Direction::ToBroker, "t", &[99, 3000]);
     let later = Timestamp(SystemTime::now() + Duration::from_hours(1));
     let mut flood = record(json!({"vhost": "lab", "user": "app", "timestamp": later}));
-    while records.revision() <= 10_000 {
-        flood.message.size = Some(records.revision());
+    for size in 0..10_000 {
+        flood.message.size = Some(size);
         records.add(flood.clone());
     }
     assert_eq!(answers(&site).await, before);
@@ -209,20 +208,141 @@ async fn the_limits_are_those_in_force_with_the_largest_sizes_of_the_team() {
     site.pass(["lab", "z", ""], Direction::ToBroker, "t", &[900]);
 
     let of_shop = limits(&site, "vhost:shop").await;
-    let expected = "Send up to 1,024 bytes Set by --max-message-size \
-        Largest that fits 700 bytes to t Largest over it 2,000 bytes to t \
-        Send up to 8,192 bytes Set by a shared rule Largest that fits 5,000 bytes to big";
+    let expected = "Send up to 1,024 bytes Applies to a , and each client without a rule of its own \
+        Set by --max-message-size Largest that fits 700 bytes to t Largest over it 2,000 bytes to t \
+        Send up to 8,192 bytes Applies to a Set by a shared rule Largest that fits 5,000 bytes to big";
     assert!(of_shop.ends_with(expected), "{of_shop}");
 
     let of_group = limits(&site, "group:*%2Flab-too").await;
-    let expected = "group:*/lab-too,address:big=8Ki Largest that fits 6,000 bytes to big";
+    let expected =
+        "a , b Set by --limit group:*/lab-too,address:big=8Ki Largest that fits 6,000 bytes to big";
     assert!(of_group.ends_with(expected), "{of_group}");
     assert!(!of_group.contains("900"), "{of_group}");
 
     site.node.reload("--max-message-size 6Ki");
     let reloaded = limits(&site, "vhost:shop").await;
-    let expected = "6,144 bytes Set by --max-message-size Largest that fits 5,000 bytes to big";
-    assert!(reloaded.ends_with(expected), "{reloaded}");
+    let expected = "Set by --max-message-size Largest that fits 5,000 bytes to big";
+    assert!(
+        reloaded.ends_with(expected) && reloaded.contains("6,144"),
+        "{reloaded}"
+    );
+}
+
+#[tokio::test]
+async fn the_limits_name_each_size_rate_trial_and_denial_of_the_team_and_nothing_else() {
+    let mut site = TestSite::new("");
+    site.syntax = AddressSyntax::Name;
+    for names in [
+        ["shop", "web-1", ""],
+        ["shop", "job-1", ""],
+        ["shop", "meter", "m7"],
+        ["lab", "web-lab", ""],
+    ] {
+        site.pass(names, Direction::ToBroker, "t", &[700]);
+    }
+    site.node.reload(
+        "--limit user:web-*=16Ki\n--limit user:job-*=1Mi\n--limit address:lab/#=1Ki\n--limit vhost:lab=3Ki\n\
+         --limit vhost:shop,user:new-*=5Ki\n--rate user:job-*=5msg/s\n--on-excess refuse\n--connections vhost:shop=9\n\
+         --on-oversize-for user:web-*=warn\n--deny client:m7\n--deny vhost:shop,user:old\n--deny user:lab-old",
+    );
+
+    let page = limits(&site, "vhost:shop").await;
+    for card in [
+        "so their login fails. Applies to meter (m7) Set by --deny client:m7",
+        "so their login fails. Applies to old Set by --deny vhost:shop,user:old",
+        "Trial Send up to 16,384 bytes This is a trial. sizegate does not enforce it yet, and only notes what exceeds it. \
+         Applies to web-1 Set by a shared rule",
+        "Send up to 1,048,576 bytes Applies to job-1 Set by a shared rule",
+        "Send up to 5,120 bytes Applies to new-* Set by --limit vhost:shop,user:new-*=5Ki",
+        "rate of up to 5msg/s Further messages are refused. Applies to job-1 Set",
+        "Connections: up to 9 Applies to job-1 , web-1 , and each client",
+    ] {
+        assert!(page.contains(card), "{card}: {page}");
+    }
+    assert!(
+        !page.contains("lab") && page.matches("meter").count() == 1,
+        "{page}"
+    );
+    assert!(!limits(&site, "user:meter").await.contains("Send"));
+    assert!(
+        limits(&site, "vhost:lab,user:nobody")
+            .await
+            .contains("Send up to 3,072 bytes")
+    );
+}
+
+#[tokio::test]
+async fn a_search_says_when_it_has_no_exact_match_and_refuses_a_long_filter() {
+    let long = "x".repeat(300);
+    let kept = crate::services::names::bounded(&long);
+    let site = site_with(["order-47110", &kept].map(|id| json!({"user": "a", "message_id": id})));
+    for (filter, status, text) in [
+        ("order-47110", 200, "1 record for"),
+        ("order-4711", 200, "No record has exactly"),
+        (&long, 200, "shortened match"),
+        (&"a+".repeat(511), 400, "at most 512 bytes"),
+    ] {
+        let answer = get(&site, &format!("/for/user:a/?filter={filter}")).await;
+        assert!(answer.0 == status && answer.1.contains(text), "{answer:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_stalled_reader_holds_no_record_and_learns_of_those_that_have_left() {
+    let site = site_with((0..10_000).map(|size| json!({"user": "a", "size": size})));
+    let services = &site.node.0.services;
+    let path = "/for/user:a/refusals.json".parse().unwrap();
+    let mut body = respond(&path, Arc::clone(services)).await.into_body();
+    let first = body.frame().await.unwrap().unwrap().into_data().unwrap();
+    assert!(first.len() < 20_000);
+
+    let records = services.refusals.records();
+    let oldest = Arc::downgrade(&records.get(1).unwrap());
+    let before = Timestamp::now();
+    records.add(record(json!({"user": "a", "size": 10_000})));
+    assert!(oldest.upgrade().is_none());
+
+    let whole = [first, body.collect().await.unwrap().to_bytes()].concat();
+    let whole: Value = serde_json::from_slice(&whole).unwrap();
+    assert_eq!(whole["records"].as_array().unwrap().len(), 9_999);
+    assert!(whole["complete_since"].as_str() >= json!(before).as_str());
+}
+
+#[tokio::test]
+async fn a_group_has_each_of_its_members_and_sees_none_of_their_other_groups() {
+    let own = json!({"vhost": "shop", "user": "a", "groups": ["shop/batch", "shop/devs"], "may_imply_vhost": false});
+    let judged = json!({"own": own, "others": [], "client": null});
+    let site =
+        site_with([json!({"vhost": "shop", "user": "a", "group": "shop/devs", "judged": judged})]);
+    assert_eq!(
+        listed(&site, "group:shop%2Fbatch", "", "group").await,
+        "shop/batch"
+    );
+    for filter in ["group:shop/devs", "devs"] {
+        assert_eq!(
+            listed(&site, "group:shop%2Fbatch", filter, "group").await,
+            ""
+        );
+    }
+    let (_, json) = get(&site, "/for/group:shop%2Fbatch/refusals.json").await;
+    assert!(!json.contains("devs"), "{json}");
+}
+
+#[test]
+fn the_advice_follows_the_cause() {
+    let rate = |over_burst| json!({"reason": "rate", "size": null, "limit": null, "over_burst": over_burst});
+    for (fields, text) in [
+        (rate(false), "Send more slowly"),
+        (rate(true), "It can never pass"),
+        (json!({"action": "drop"}), "turn on publisher confirms"),
+        (
+            json!({"reason": "rollback", "verdict": "allowed"}),
+            "Repeat the transaction",
+        ),
+    ] {
+        let advice = explain(&record(fields)).advice;
+        assert!(advice.contains(text), "{advice}");
+    }
 }
 
 #[test]
@@ -240,7 +360,7 @@ fn the_explanation_says_what_has_happened_to_the_message() {
         ),
         (
             json!({"verdict": "would-deny", "action": "close"}),
-            "sizegate forwarded the message, because this limit was not enforced yet.",
+            "was not enforced yet. The broker may still have refused it.",
         ),
     ] {
         let cause = explain(&record(fields)).cause;
@@ -255,6 +375,7 @@ async fn a_refusal_for_a_rate_shows_that_rate_and_no_size() {
     })]);
     let (_, page) = get(&site, "/for/user:a/").await;
     for text in ["faster than its rate", "Send more slowly", "rule of 5msg/s"] {
-        assert!(page.contains(text) && !page.contains("bytes"), "{page}");
+        let (card, _) = page.split_once("Your limits").unwrap();
+        assert!(card.contains(text) && !card.contains("bytes"), "{card}");
     }
 }

@@ -8,7 +8,6 @@ use policy::{Action, AddressSyntax, Direction, JudgedMessage, Verdict, VerdictKi
 use tokio::time::{Instant, advance};
 
 use crate::services::names::ConnectionFields;
-use crate::services::telemetry::{RefusalEvent, RefusalRemarks};
 use crate::services::traffic::tests::fields_of;
 use crate::services::traffic::{ConnectionTraffic, ProblemKind};
 use crate::tools::report::Report;
@@ -193,8 +192,10 @@ impl TestSite {
 }
 
 fn record(Node(facts): &Node, fields: &ConnectionFields<'_>, refusal: Refusal) {
-    let event = RefusalEvent::Refused(refusal, RefusalRemarks::default());
-    facts.services.refusals.add(Instant::now(), fields, event);
+    facts
+        .services
+        .refusals
+        .refused(Instant::now(), fields, refusal);
 }
 
 pub(crate) fn on_paused_clock<T>(test: impl Future<Output = T>) -> T {

@@ -8,7 +8,7 @@ use super::query::Span;
 use crate::tools::report::attention::Attention;
 use crate::tools::report::search::{FoundBy, names};
 use crate::tools::report::timeline::{BusyLists, BusyReport};
-use crate::tools::report::wanted::{Match, TermList, Wanted};
+use crate::tools::report::wanted::{Match, Wanted};
 use crate::tools::report::{AddressReport, GroupReport, OtherRefusal, Report};
 
 /// A filter, applied to one report. An empty one keeps all rows.
@@ -16,7 +16,7 @@ use crate::tools::report::{AddressReport, GroupReport, OtherRefusal, Report};
 pub(super) struct Filter<'a> {
     report: &'a Report,
     wanted: Wanted,
-    /// For each text of the filter, how well it matches each list of terms.
+    /// For each word of the filter, how well it matches each list of terms.
     hits: HashMap<String, Vec<Match>>,
 }
 
@@ -42,12 +42,18 @@ impl TrafficTable {
 impl<'a> Filter<'a> {
     pub(super) fn new(report: &'a Report, text: &str) -> Self {
         let wanted = Wanted::new(text);
-        let lists = report.search.terms.iter().filter(|_| !wanted.is_empty());
-        let lists = Vec::from_iter(lists.map(TermList::new));
-        let hits = wanted.texts().map(|text| {
-            let matches = lists.iter().map(|terms| terms.best(text));
-            (text.clone(), matches.collect())
-        });
+        let hits = wanted
+            .words()
+            .into_iter()
+            .filter(|_| !wanted.is_empty())
+            .map(|word| {
+                let matches = report
+                    .search
+                    .terms
+                    .iter()
+                    .map(|terms| word.compare_terms(terms));
+                (word.text.clone(), matches.collect())
+            });
         Self {
             report,
             hits: hits.collect(),
@@ -65,11 +71,10 @@ impl<'a> Filter<'a> {
 
     /// How well it matches a row with these lists of terms, and with some further terms.
     pub(super) fn compare(&self, found_by: &[usize], further: &[String]) -> Match {
-        let further = TermList::new(further);
-        self.wanted.judge(|text| {
-            let hits = self.hits.get(text).map_or(&[][..], Vec::as_slice);
+        self.wanted.judge(&|word| {
+            let hits = self.hits.get(&word.text).map_or(&[][..], Vec::as_slice);
             let listed = found_by.iter().filter_map(|&at| hits.get(at).copied());
-            listed.fold(further.best(text), Match::max)
+            listed.fold(word.compare_terms(further), Match::max)
         })
     }
 

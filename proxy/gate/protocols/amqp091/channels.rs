@@ -51,6 +51,10 @@ impl Channels {
         self.entries.values().map(|entry| &entry.state)
     }
 
+    pub(super) fn states_mut(&mut self) -> impl Iterator<Item = &mut ChannelState> {
+        self.entries.values_mut().map(|entry| &mut entry.state)
+    }
+
     /// Adds a new channel, in place of one with that number. `None` if the table is full.
     pub(super) fn open(&mut self, channel: Channel) -> Option<&mut ChannelState> {
         self.remove(channel);

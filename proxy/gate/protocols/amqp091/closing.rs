@@ -77,6 +77,7 @@ impl Connection {
         from: Side,
         channel: Channel,
         len: usize,
+        recorder: &mut Recorder<'_>,
     ) -> Result<usize, Halt> {
         let Some(state) = self.channels.get_mut(channel) else {
             return Ok(len);
@@ -89,6 +90,7 @@ impl Connection {
                 why,
                 has_client_left,
             } => {
+                recorder.rolled_back(state.roll_back());
                 if let Some(to_send) = self.sides.client.outgoing() {
                     state.outbox.move_into(Side::Client, to_send);
                     let close = close(PRECONDITION_FAILED, &why.text, why.failed);
@@ -138,6 +140,17 @@ impl Connection {
     pub(super) fn release_closes(&mut self) {
         for channel in self.channels.waiting() {
             self.release_close(channel);
+        }
+    }
+
+    /// Reports the uncommitted messages at the end of the connection, if sizegate has closed it or their channel.
+    pub(super) fn report_uncommitted(&mut self, recorder: &mut Recorder<'_>) {
+        recorder.rolled_back(std::mem::take(&mut self.uncommitted).into());
+        let is_ours = self.close.ending().is_some();
+        for state in self.channels.states_mut() {
+            if is_ours || state.discards(Side::Client) {
+                recorder.rolled_back(state.roll_back());
+            }
         }
     }
 

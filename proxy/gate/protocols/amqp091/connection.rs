@@ -58,6 +58,8 @@ pub(super) struct Connection {
     pub(super) was_held: bool,
     /// Whether a channel had confirms when the connection ended.
     pub(super) had_confirms: bool,
+    /// The uncommitted messages of the channels at that time, until they are reported.
+    pub(super) uncommitted: u32,
     pub(super) no_ack_channels: NoAckChannels,
 }
 
@@ -188,6 +190,7 @@ impl Connection {
             close: Close::Open,
             was_held: false,
             had_confirms: false,
+            uncommitted: 0,
             no_ack_channels: NoAckChannels::default(),
         }
     }
@@ -402,6 +405,10 @@ impl FrameHandler for Connection {
 
     fn ending(&self) -> Option<Ending> {
         self.close.ending()
+    }
+
+    fn finish(&mut self, recorder: &mut Recorder<'_>) {
+        self.report_uncommitted(recorder);
     }
 
     fn next_tick(&mut self, now: Instant) -> Option<Instant> {

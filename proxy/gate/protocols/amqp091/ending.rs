@@ -2,7 +2,7 @@
 
 use parsers::amqp091::Malformed;
 
-use super::channel::{ChannelMode, Consumers};
+use super::channel::{ChannelMode, ChannelState, Consumers};
 use super::channels::Channels;
 use super::connection::{Close, Connection, Layer, PendingClose};
 use super::stopping::HeldClose;
@@ -241,6 +241,14 @@ impl Connection {
             .channels
             .states()
             .any(|state| matches!(state.mode, ChannelMode::Confirm(_)));
+        let uncommitted: u64 = self
+            .channels
+            .states_mut()
+            .map(ChannelState::roll_back)
+            .sum();
+        self.uncommitted = self
+            .uncommitted
+            .saturating_add(uncommitted.try_into().unwrap_or(u32::MAX));
         std::mem::take(&mut self.channels)
     }
 

@@ -103,7 +103,9 @@ impl Connection {
                 }
                 return self.channel_close(from, channel, len);
             }
-            (_, M::ChannelCloseOk, _) => return self.channel_close_ok(from, channel, len),
+            (_, M::ChannelCloseOk, _) => {
+                return self.channel_close_ok(from, channel, len, recorder);
+            }
             (Side::Broker, M::ChannelOpenOk | M::ConfirmSelectOk, _) => {
                 state.outbox.answered();
                 self.send_parked(Side::Client, channel);
@@ -128,6 +130,7 @@ impl Connection {
             }
             // A rollback also undoes sizegate's own acknowledgements and rejects, so they are sent again.
             (Side::Client, M::TxRollback, Mode::Tx(transaction)) => {
+                transaction.roll_back();
                 let again = transaction.settled().to_vec();
                 self.send(Side::Broker, channel, &again);
             }

@@ -11,13 +11,17 @@ use parsers::amqp10::{Edit, TransactionRequest, declared_id, transaction_request
 use super::Halt;
 use super::incoming::IncomingTransfer;
 use super::refuse::Cause;
-use crate::contract::Ceiling;
+use crate::contract::{Ceiling, Recorder};
+use crate::hash::hash_of;
 
 /// The client's transactions that have lost a message.
 #[derive(Debug, Default)]
 pub(super) struct FailedTransactions {
     /// The first refusal of each, by txn-id. At most [`MAX_FAILED`], and one that ends the connection.
     causes: BTreeMap<Box<[u8]>, Cause>,
+    /// The forwarded messages of the latest other transactions, by a hash of their txn-id. At most [`MAX_COUNTED`], the
+    /// one with the latest message last.
+    forwarded: Vec<(u64, u64)>,
 }
 
 /// What happens to a transfer to the coordinator.
@@ -35,10 +39,29 @@ impl FailedTransactions {
     pub(super) const CEILING: Ceiling = Ceiling::new("failed transactions", MAX_FAILED);
 
     /// Records that a message of a transaction is dropped.
-    pub(super) fn add(&mut self, txn_id: &[u8], cause: &Cause) {
+    pub(super) fn add(&mut self, txn_id: &[u8], cause: &Cause, recorder: &mut Recorder<'_>) {
+        recorder.rolled_back(self.take_count(hash_of(txn_id)));
         self.causes
             .entry(key(txn_id).into())
             .or_insert_with(|| cause.clone());
+    }
+
+    /// Counts a forwarded message of a transaction. It is lost if that has failed, or fails later.
+    pub(super) fn count(&mut self, txn_id: &[u8], recorder: &mut Recorder<'_>) {
+        if self.causes.contains_key(key(txn_id)) {
+            return recorder.rolled_back(1);
+        }
+        let hash = hash_of(txn_id);
+        let messages = self.take_count(hash) + 1;
+        if self.forwarded.len() == MAX_COUNTED {
+            self.forwarded.remove(0);
+        }
+        self.forwarded.push((hash, messages));
+    }
+
+    fn take_count(&mut self, hash: u64) -> u64 {
+        let at = self.forwarded.iter().rposition(|(it, _)| *it == hash);
+        at.map_or(0, |at| self.forwarded.remove(at).1)
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -50,11 +73,12 @@ impl FailedTransactions {
         self.causes.len() > MAX_FAILED
     }
 
-    /// Reads an outcome from the broker, which may reuse the id of an abandoned transaction.
+    /// Reads an outcome from the broker, which may reuse the id of an earlier transaction.
     pub(super) fn note_outcome(&mut self, state: Option<&[u8]>) {
-        if !self.causes.is_empty()
+        if !(self.causes.is_empty() && self.forwarded.is_empty())
             && let Some(txn_id) = state.and_then(declared_id)
         {
+            self.take_count(hash_of(txn_id));
             self.causes.remove(key(txn_id));
         }
     }
@@ -110,3 +134,5 @@ fn key(txn_id: &[u8]) -> &[u8] {
 
 /// The most failed transactions of a connection, and the most unanswered rollbacks of a session.
 pub(super) const MAX_FAILED: usize = 1_024;
+/// The most transactions whose messages are counted. A client has one at a time in each of its sessions.
+const MAX_COUNTED: usize = 32;

@@ -282,6 +282,10 @@ impl Connection {
                     .get(header.len + 2)
                     .ok_or(Halt::NeedMore(header.len + 3))?;
                 self.note_size_refusal(*code, 0);
+                // The lower codes are successes (MQTT 5.0 §2.4).
+                if *code >= 0x80 {
+                    recorder.refused_by_broker(*code);
+                }
             }
             _ => {}
         }

@@ -1,59 +1,88 @@
-//! A record, and the list in which records are stored and sent.
+//! The record of a message that was over its limit, or that has not arrived. Its keys are the fields of its log line.
 //!
-//! **Users keep that list in their state folder, so every later version must read it.** A new field needs
-//! `#[serde(default)]`. Any other change needs a new [`VERSION`], and a migration from this one.
+//! **Users keep records in their state folder, so every later version must read them.** A new field needs
+//! `#[serde(default)]`. Any other change needs a new version of the [file](super::file), and a migration.
 
-use std::collections::HashSet;
-use std::net::{IpAddr, SocketAddr};
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use gate::{Refusal, RefusalReason, Retry};
+use policy::{Action, Direction, RuleLabel, VerdictKind};
 use serde::{Deserialize, Serialize};
 
-/// One refusal, or equal ones of one second. The keys are the fields of the log line.
+use super::sender::Sender;
+use crate::services::names::{into_bounded, without_signatures};
+
+/// One message, or equal ones of one second.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Record {
+    /// Its place in the table, which orders records although the clock may be set back. 0 until it is added.
+    #[serde(skip)]
+    pub(crate) number: u64,
     pub(crate) timestamp: Timestamp,
     pub(crate) messages: u64,
     #[serde(flatten)]
-    pub(crate) context: Arc<RecordContext>,
+    pub(crate) sender: Arc<Sender>,
+    #[serde(flatten)]
+    pub(crate) event: Arc<Event>,
     #[serde(flatten)]
     pub(crate) message: RecordedMessage,
 }
 
-/// The fields that most records share with the one before them.
+/// What has happened to a message. Most records share that with the one before them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct RecordContext {
-    pub(crate) connection: u64,
-    pub(crate) peer: SocketAddr,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) protocol: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) vhost: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) user: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) group: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) client: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) claimed_name: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) library: Option<String>,
-    pub(crate) direction: String,
-    /// `rate` for a message beyond a rate. Such a record has no `limit` and no `size`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) reason: Option<String>,
+pub(crate) struct Event {
+    pub(crate) direction: Direction,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) reason: Cause,
+    /// Whether the message is larger than the burst of its rate.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) over_burst: bool,
+    /// Only a message over its size limit has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) limit: Option<u64>,
-    pub(crate) rule: String,
-    pub(crate) action: String,
-    pub(crate) verdict: String,
+    /// Only a refused message has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) rule: Option<RuleLabel>,
+    pub(crate) action: Action,
+    /// [`VerdictKind::Allowed`] for a message that was lost although it was within its limits.
+    pub(crate) verdict: VerdictKind,
+    /// Whether the refusal has cost the message's transaction.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) rolls_back: bool,
+    /// Only a pre-settled message of AMQP 1.0 has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) outcome: Option<Cow<'static, str>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) hint: Option<String>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// Why a message has a record.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, strum::IntoStaticStr,
+)]
+#[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
+pub(crate) enum Cause {
+    /// It was over its size limit. Neither a line nor a record names this cause.
+    #[default]
+    Size,
+    /// It was beyond a refusing rate.
+    Rate,
+    /// Another message of its transaction was refused.
+    Rollback,
+    /// Its channel or link was closed.
+    Detached,
+    /// It was pre-settled, and the broker has not accepted it.
+    NotAccepted,
+    /// It was waiting for a rate when its connection ended.
+    Backlog,
+    /// Its connection was ending.
+    Disconnected,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct RecordedMessage {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) address: Option<String>,
@@ -61,118 +90,155 @@ pub(crate) struct RecordedMessage {
     pub(crate) message_id: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) correlation_id: Option<String>,
+    /// Only a message over its size limit has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) size: Option<u64>,
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) size_is_lower_bound: bool,
+    /// The bytes that were lost with a connection. sizegate may have counted only some of their messages.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) lost_bytes: Option<u64>,
 }
 
 /// A time of the system's clock, as the log writes it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub(crate) struct Timestamp(pub(crate) SystemTime);
 
-/// All records, as they are stored, and sent to `sizegate refusals`: this object, and then a line for each record.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct RecordList {
-    pub(super) format: String,
-    pub(super) version: u64,
-    /// No later refusal is missing, except for the senders in `shortened`.
-    pub(crate) complete_since: Timestamp,
-    /// The senders that have lost later records, each with the time of the latest of these.
-    pub(crate) shortened: Vec<(Account, Timestamp)>,
-    /// The newest first.
-    #[serde(skip)]
-    pub(crate) records: Vec<Arc<Record>>,
-}
-
-/// A user that the broker has accepted, or else an IP address.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Account {
-    User { name: String, vhost: Option<String> },
-    Peer(IpAddr),
-}
-
-impl RecordContext {
-    pub(crate) fn account(&self) -> Account {
-        match self.user.clone().filter(|name| !name.is_empty()) {
-            Some(name) => Account::User {
-                name,
-                vhost: self.vhost.clone(),
+impl Record {
+    /// A record of the present.
+    pub(crate) fn new(
+        sender: &Arc<Sender>,
+        event: Event,
+        message: RecordedMessage,
+        messages: u64,
+    ) -> Self {
+        let bounded = |text: Option<String>| text.map(into_bounded);
+        Self {
+            number: 0,
+            timestamp: Timestamp::now(),
+            messages,
+            sender: Arc::clone(sender),
+            event: Arc::new(event),
+            message: RecordedMessage {
+                address: bounded(message.address),
+                message_id: bounded(message.message_id),
+                correlation_id: bounded(message.correlation_id),
+                ..message
             },
-            None => Account::Peer(self.peer.ip()),
         }
     }
-}
 
-impl Record {
-    /// The length of its texts.
+    /// The record without the names that only a search needs.
+    pub(crate) fn as_logged(&self) -> Cow<'_, Self> {
+        let mut record = Cow::Borrowed(self);
+        if self.sender.judged.is_some() {
+            Arc::make_mut(&mut record.to_mut().sender).judged = None;
+        }
+        record
+    }
+
+    /// About the length of its texts in JSON, which has six bytes for a control character.
     pub(super) fn text_len(&self) -> usize {
-        let (context, message) = (&self.context, &self.message);
-        let names = [
-            &context.vhost,
-            &context.user,
-            &context.group,
-            &context.client,
-            &context.claimed_name,
-        ];
-        let remarks = [&context.library, &context.hint];
+        let message = &self.message;
         let own = [
             &message.address,
             &message.message_id,
             &message.correlation_id,
+            &self.event.hint,
         ];
-        let texts = names.into_iter().chain(remarks).chain(own).flatten();
-        context.rule.len() + texts.map(String::len).sum::<usize>()
+        let own = own.into_iter().flatten().map(String::as_str);
+        let texts = own
+            .chain(self.event.rule.as_deref())
+            .chain(self.sender.texts());
+        let escaped_len = |byte| match byte {
+            ..b' ' => 6,
+            b'"' | b'\\' => 2,
+            _ => 1,
+        };
+        texts
+            .map(|text| text.bytes().map(escaped_len).sum::<usize>())
+            .sum()
     }
 }
 
-impl RecordList {
-    pub(crate) fn json(&self) -> String {
-        let mut text = serde_json::to_string(self).expect("all keys are strings");
-        // A text that doubles while it grows would take three times its length.
-        text.reserve(self.records.iter().map(|it| it.text_len() + KEYS_LEN).sum());
-        for record in &self.records {
-            text.push('\n');
-            text.push_str(&serde_json::to_string(record).expect("all keys are strings"));
-        }
-        text + "\n"
+impl Event {
+    /// The event and the message of a refusal.
+    pub(crate) fn of_refusal(refusal: Refusal) -> (Self, RecordedMessage) {
+        let is_oversized = refusal.reason == RefusalReason::Size;
+        let event = Self {
+            over_burst: refusal.reason == RefusalReason::Rate(Retry::Never),
+            limit: is_oversized.then_some(refusal.limit),
+            rule: Some(shown_rule(refusal.rule)),
+            action: refusal.action,
+            verdict: refusal.verdict,
+            ..Self::of_loss(
+                refusal.direction,
+                if is_oversized {
+                    Cause::Size
+                } else {
+                    Cause::Rate
+                },
+            )
+        };
+        let message = RecordedMessage {
+            address: refusal.address,
+            message_id: refusal.ids.message_id,
+            correlation_id: refusal.ids.correlation_id,
+            size: is_oversized.then_some(refusal.size),
+            ..RecordedMessage::default()
+        };
+        (event, message)
     }
 
-    /// Reads a list. An error is the end of a sentence about its file.
-    pub(crate) fn parse(bytes: &[u8]) -> Result<Self, String> {
-        #[derive(Deserialize)]
-        struct Header {
-            format: String,
-            version: u64,
+    /// The event of a message that was within its limits.
+    pub(crate) fn of_loss(direction: Direction, reason: Cause) -> Self {
+        Self {
+            direction,
+            reason,
+            over_burst: false,
+            limit: None,
+            rule: None,
+            action: Action::Drop,
+            verdict: VerdictKind::Allowed,
+            rolls_back: false,
+            outcome: None,
+            hint: None,
         }
-
-        let damaged = |error| format!("is no list of refusals: {error}");
-        let mut json = serde_json::Deserializer::from_slice(bytes);
-        let header = Header::deserialize(&mut serde_json::Deserializer::from_slice(bytes));
-        let mut list = match header.map_err(damaged)? {
-            Header { format, .. } if format != FORMAT => Err("is no list of refusals".to_owned()),
-            Header {
-                version: VERSION, ..
-            } => Self::deserialize(&mut json).map_err(damaged),
-            Header { version, .. } => Err(format!("has the format {version} of a later sizegate")),
-        }?;
-
-        let mut contexts = HashSet::new();
-        for record in json.into_iter::<Record>() {
-            let mut record = record.map_err(damaged)?;
-            match contexts.get(&record.context) {
-                Some(known) => record.context = Arc::clone(known),
-                None => _ = contexts.insert(Arc::clone(&record.context)),
-            }
-            list.records.push(Arc::new(record));
-        }
-        Ok(list)
     }
+}
+
+impl Cause {
+    /// The value of the field `reason`.
+    pub(crate) fn field(self) -> Option<&'static str> {
+        (self != Self::Size).then(|| self.into())
+    }
+}
+
+impl RecordedMessage {
+    /// Its message id and its correlation id, as far as it has them.
+    pub(crate) fn ids(&self) -> impl Iterator<Item = &String> {
+        self.message_id.iter().chain(&self.correlation_id)
+    }
+}
+
+/// A rule may name a user by a token.
+fn shown_rule(rule: RuleLabel) -> RuleLabel {
+    match gate::find_signature(&rule) {
+        Some(_) => RuleLabel::of_stored(&without_signatures(&rule)),
+        None => rule,
+    }
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 impl Timestamp {
+    pub(crate) fn now() -> Self {
+        Self(SystemTime::now())
+    }
+
     pub(crate) fn second(self) -> u64 {
         self.0
             .duration_since(UNIX_EPOCH)
@@ -193,8 +259,3 @@ impl TryFrom<String> for Timestamp {
         humantime::parse_rfc3339(&text).map(Self)
     }
 }
-
-pub(super) const FORMAT: &str = "sizegate-refusals";
-pub(super) const VERSION: u64 = 1;
-/// About the length of a record in JSON, without its texts.
-const KEYS_LEN: usize = 360;

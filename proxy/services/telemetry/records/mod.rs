@@ -1,296 +1,356 @@
-//! The latest refusals, one record for each.
+//! The latest records of messages that were over their limit or have not arrived.
 //!
-//! When the table is full, the user with the most records loses one: the oldest of its client with the most records. So a
-//! flooder displaces no other sender, whether it shares its user with a fleet or changes its client id.
+//! | module | job |
+//! | --- | --- |
+//! | `format`, `sender` | define a record |
+//! | `shares` | decides which record leaves a full table |
+//! | `coverage` | says which records may be missing |
+//! | `file` | writes and reads their lines; `tools/state/journal.rs` decides when |
 
+mod coverage;
+mod file;
 mod format;
+mod sender;
+mod shares;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-pub(crate) use self::format::{
-    Account, Record, RecordContext, RecordList, RecordedMessage, Timestamp,
-};
-use self::format::{FORMAT, VERSION};
-use crate::services::hashed::HashedMap;
+use tokio::sync::Notify;
+
+pub(crate) use self::coverage::{Coverage, Gap, GapCause};
+pub(crate) use self::file::{FileEnd, Mark, ReadFile, RecordList};
+pub(crate) use self::format::{Cause, Event, Record, RecordedMessage, Timestamp};
+pub(crate) use self::sender::{Account, JudgedNames, Sender};
+use self::shares::{FEW, Owner, Owners};
 use crate::services::lock::lock;
 
 #[derive(Debug)]
-pub(crate) struct Records(Mutex<RecordTable>);
+pub(crate) struct Records {
+    table: Mutex<RecordTable>,
+    /// Wakes the journal after a change.
+    changed: Notify,
+}
 
 #[derive(Debug)]
 struct RecordTable {
-    accounts: Shares<AccountRecords>,
+    /// By their number.
+    entries: BTreeMap<u64, Entry>,
+    owners: Owners,
+    /// The sum of all entries; at most [`MAX_BYTES`].
+    weight: usize,
+    /// The sum of their [`Record::line_len`].
+    json_len: usize,
+    /// Its `shortened` is empty, because `owners` has that.
+    coverage: Coverage,
+    last_number: u64,
+    /// The time of the oldest record that has left before the journal had it.
+    unsaved_loss: Option<Timestamp>,
     hasher: RandomState,
-    complete_since: Timestamp,
-    /// The refusals so far. It orders the records, because the clock may be set back.
-    refusals: u64,
-    /// The context of the latest record, with the keys of its account and its client. In a flood, the next one has it too.
-    latest: Option<(Arc<RecordContext>, [u64; 2])>,
 }
 
-/// Some piles of records, of which the highest loses first.
-#[derive(Debug, Default)]
-struct Shares<P> {
-    piles: HashedMap<u64, P>,
-    /// The [`Pile::rank`] and the key of each pile.
-    ranks: BTreeSet<(Rank, u64)>,
-    /// The sum of all piles.
-    size: PileSize,
+#[derive(Debug)]
+struct Entry {
+    record: Arc<Record>,
+    owner: Owner,
+    line_len: u32,
+    /// Whether the journal has the record as it is now.
+    is_saved: bool,
 }
 
-#[derive(Clone, Copy, Debug, Default)]
-struct PileSize {
-    records: usize,
-    weight: usize,
-}
-
-/// The records of a pile, and the number of the one that it would lose. Of equal piles, that with the oldest loses.
-type Rank = (usize, Reverse<u64>);
-
-trait Pile: Default {
-    /// None if it is empty.
-    fn rank(&self) -> Option<Rank>;
-
-    fn size(&self) -> PileSize;
-}
-
-#[derive(Debug, Default)]
-struct AccountRecords {
-    clients: Shares<ClientRecords>,
-    lost_until: Option<Timestamp>,
-}
-
-/// The oldest first, each with its number.
-#[derive(Debug, Default)]
-struct ClientRecords {
-    records: VecDeque<(u64, Arc<Record>)>,
-    weight: usize,
+/// What the journal lacks.
+#[derive(Debug)]
+pub(crate) struct Unsaved {
+    /// The oldest first, each with whether its account has so many records that it may be a flooder.
+    pub(crate) records: Vec<(Arc<Record>, bool)>,
+    /// The time of the oldest such record that is no longer in the table.
+    pub(crate) lost_since: Option<Timestamp>,
 }
 
 impl Records {
     pub(crate) fn add(&self, record: Record) {
-        lock(&self.0).add(record);
+        if lock(&self.table).add(record) {
+            self.changed.notify_one();
+        }
     }
 
-    /// A record that shares this context costs less.
-    pub(super) fn latest_context(&self) -> Option<Arc<RecordContext>> {
-        let table = lock(&self.0);
-        table
-            .latest
-            .as_ref()
-            .map(|(context, _)| Arc::clone(context))
-    }
-
-    /// A number that changes with each refusal; 0 before the first.
-    pub(crate) fn revision(&self) -> u64 {
-        lock(&self.0).refusals
-    }
-
-    /// The most memory that the text of their list takes.
-    pub(crate) fn json_len(&self) -> usize {
-        2 * lock(&self.0).accounts.size.weight
+    /// Gives the records of a connection the names that the broker has now accepted.
+    pub(crate) fn confirm(&self, sender: &Arc<Sender>) {
+        lock(&self.table).confirm(sender);
+        self.changed.notify_one();
     }
 
     pub(crate) fn list(&self) -> RecordList {
-        lock(&self.0).list()
+        lock(&self.table).list()
+    }
+
+    /// None once the record has left the table.
+    pub(crate) fn get(&self, number: u64) -> Option<Arc<Record>> {
+        Some(Arc::clone(&lock(&self.table).entries.get(&number)?.record))
+    }
+
+    /// About the length of their lines.
+    pub(crate) fn json_len(&self) -> usize {
+        lock(&self.table).json_len
+    }
+
+    /// Waits for a change since the last call.
+    pub(crate) async fn changed(&self) {
+        self.changed.notified().await;
+    }
+
+    pub(crate) fn unsaved(&self) -> Unsaved {
+        let table = &mut *lock(&self.table);
+        let entries = table.entries.values().filter(|entry| !entry.is_saved);
+        let is_flood = |entry: &Entry| table.owners.records(entry.owner[0]) > FEW;
+        Unsaved {
+            records: Vec::from_iter(entries.map(|it| (Arc::clone(&it.record), is_flood(it)))),
+            lost_since: table.unsaved_loss.take(),
+        }
+    }
+
+    /// Records that the journal has these records. One that has changed meanwhile stays unsaved.
+    pub(crate) fn mark_saved(&self, records: &[Arc<Record>]) {
+        let mut table = lock(&self.table);
+        for record in records {
+            if let Some(entry) = table.entries.get_mut(&record.number) {
+                entry.is_saved |= Arc::ptr_eq(&entry.record, record);
+            }
+        }
     }
 
     /// Puts the records of earlier starts before those of this one.
     pub(crate) fn restore(&self, earlier: RecordList) {
-        let mut restored = RecordTable::new(earlier.complete_since);
-        restored.add_list(earlier);
+        let mut restored = RecordTable::new(Coverage {
+            shortened: Vec::new(),
+            ..earlier.coverage.clone()
+        });
+        for record in earlier.records.into_iter().rev() {
+            restored.last_number = record.number;
+            restored.insert(record, true);
+            restored.make_room();
+        }
+        restored.add_losses(earlier.coverage.shortened);
 
-        let mut table = lock(&self.0);
-        restored.add_list(table.list());
+        let mut table = lock(&self.table);
+        let own = table.list();
+        for record in own.records.into_iter().rev() {
+            restored.add(Arc::unwrap_or_clone(record));
+        }
+        restored.add_losses(own.coverage.shortened);
         *table = restored;
+    }
+
+    /// The time from which this start has all records, until [`Records::restore`] adds earlier ones.
+    pub(crate) fn since(&self) -> Timestamp {
+        lock(&self.table).coverage.since
     }
 }
 
 impl Default for Records {
     fn default() -> Self {
-        Self(Mutex::new(RecordTable::new(Timestamp(SystemTime::now()))))
+        Self {
+            table: Mutex::new(RecordTable::new(Coverage::since(Timestamp::now()))),
+            changed: Notify::new(),
+        }
     }
 }
 
 impl RecordTable {
-    fn new(complete_since: Timestamp) -> Self {
+    fn new(coverage: Coverage) -> Self {
         Self {
-            accounts: Shares::default(),
+            entries: BTreeMap::new(),
+            owners: Owners::default(),
+            weight: 0,
+            json_len: 0,
+            coverage,
+            last_number: 0,
+            unsaved_loss: None,
             hasher: RandomState::new(),
-            complete_since,
-            refusals: 0,
-            latest: None,
         }
     }
 
-    fn add(&mut self, record: Record) {
-        self.refusals += 1;
-        let context = &record.context;
-        self.latest
-            .take_if(|(latest, _)| !Arc::ptr_eq(latest, context));
-        let &mut (_, [account, client]) = self.latest.get_or_insert_with(|| {
-            let account = self.hasher.hash_one(context.account());
-            (
-                Arc::clone(context),
-                [account, self.hasher.hash_one(&context.client)],
-            )
+    /// Returns whether the journal has to learn of that. It already awaits a record that is unsaved.
+    fn add(&mut self, mut record: Record) -> bool {
+        let owner = self.owner_of(&record);
+        let second = record.timestamp.second();
+        for (age, number) in self.owners.of(owner).take(MAX_ALTERNATING).enumerate() {
+            let entry = self.entries.get_mut(&number).expect("a pile has entries");
+            let earlier = &entry.record;
+            if age == 0 {
+                share(&mut record.sender, &earlier.sender);
+                share(&mut record.event, &earlier.event);
+            }
+            if earlier.timestamp.second() != second {
+                break;
+            }
+            // The size is the cheapest to compare.
+            let is_equal =
+                earlier.message.size == record.message.size && earlier.message == record.message;
+            if is_equal && (&earlier.event, &earlier.sender) == (&record.event, &record.sender) {
+                let messages = earlier.messages.saturating_add(record.messages);
+                Arc::make_mut(&mut entry.record).messages = messages;
+                return std::mem::take(&mut entry.is_saved);
+            }
+        }
+
+        self.last_number = self.last_number.saturating_add(1);
+        record.number = self.last_number;
+        self.insert_for(owner, Arc::new(record), false);
+        self.make_room();
+        true
+    }
+
+    fn confirm(&mut self, sender: &Arc<Sender>) {
+        let own = (sender.connection, sender.peer);
+        let owners = [false, true].map(|is_oversized| {
+            let account = self.account_key(&Account::Peer(sender.peer.ip()), is_oversized);
+            [account, self.hasher.hash_one(None::<&str>)]
         });
-        self.accounts.change(account, |account| {
-            let clients = &mut account.clients;
-            clients.change(client, |client| client.add(self.refusals, record));
+        let latest = owners
+            .into_iter()
+            .flat_map(|it| self.owners.of(it).take(MAX_EARLY));
+        let early = latest.filter(|number| {
+            let earlier = self.entries.get(number).map(|it| &it.record.sender);
+            earlier.is_some_and(|it| (it.connection, it.peer) == own)
         });
 
-        while self.accounts.size.weight > MAX_BYTES {
-            self.accounts.change_highest(|account| {
-                let lost = account.clients.change_highest(ClientRecords::pop);
-                account.lost_until = account.lost_until.max(lost.flatten());
-                if let (None, Some(lost)) = (account.rank(), account.lost_until) {
-                    self.complete_since = self.complete_since.max(lost);
-                }
-            });
+        for number in Vec::from_iter(early) {
+            let mut record = self.remove(number).record;
+            Arc::make_mut(&mut record).sender = Arc::clone(sender);
+            self.insert(record, false);
+        }
+        self.make_room();
+    }
+
+    fn insert(&mut self, record: Arc<Record>, is_saved: bool) {
+        self.insert_for(self.owner_of(&record), record, is_saved);
+    }
+
+    fn insert_for(&mut self, owner: Owner, record: Arc<Record>, is_saved: bool) {
+        let number = record.number;
+        let entry = Entry {
+            line_len: record.line_len().min(MAX_BYTES) as u32,
+            record,
+            owner,
+            is_saved,
+        };
+        if self.entries.contains_key(&number) {
+            self.remove(number);
+        }
+        self.weight += entry.weight();
+        self.json_len += entry.line_len as usize;
+        self.entries.insert(number, entry);
+        self.owners.add(owner, number);
+    }
+
+    fn remove(&mut self, number: u64) -> Entry {
+        let entry = self.entries.remove(&number).expect("a pile has entries");
+        self.weight -= entry.weight();
+        self.json_len -= entry.line_len as usize;
+        // An account without records is forgotten, so its losses count for everybody.
+        if let Some(lost_until) = self.owners.remove(entry.owner, number) {
+            self.coverage.since = self.coverage.since.max(lost_until);
+        }
+        entry
+    }
+
+    fn make_room(&mut self) {
+        while self.weight > MAX_BYTES
+            && let Some(number) = self.owners.next_to_leave()
+        {
+            let Entry {
+                record,
+                owner,
+                is_saved,
+                ..
+            } = self.remove(number);
+            let time = record.timestamp;
+            if !self.owners.mark_loss(owner[0], time) {
+                self.coverage.since = self.coverage.since.max(time);
+            }
+            if !is_saved {
+                self.unsaved_loss = Some(self.unsaved_loss.map_or(time, |it| it.min(time)));
+            }
         }
     }
 
-    fn add_list(&mut self, list: RecordList) {
-        for record in list.records.into_iter().rev() {
-            self.add(Arc::unwrap_or_clone(record));
-        }
-        for (account, until) in list.shortened {
-            match self.accounts.piles.get_mut(&self.hasher.hash_one(account)) {
-                Some(account) => account.lost_until = account.lost_until.max(Some(until)),
-                None => self.complete_since = self.complete_since.max(until),
+    fn add_losses(&mut self, shortened: Vec<(Account, Timestamp)>) {
+        for (account, until) in shortened {
+            let keys = [false, true].map(|is_oversized| self.account_key(&account, is_oversized));
+            if !keys.into_iter().any(|it| self.owners.mark_loss(it, until)) {
+                self.coverage.since = self.coverage.since.max(until);
             }
         }
     }
 
     fn list(&self) -> RecordList {
-        let (mut records, mut shortened) = (Vec::new(), Vec::new());
-        for account in self.accounts.piles.values() {
-            let own = account.clients.piles.values().flat_map(|it| &it.records);
-            records.extend(own.map(|(number, record)| (*number, Arc::clone(record))));
+        let mut coverage = self.coverage.clone();
+        let since = coverage.since;
+        coverage.gaps.retain(|gap| gap.until > since);
 
-            let lost_until = account.lost_until.filter(|it| *it > self.complete_since);
-            if let (Some(until), Some((_, record))) = (lost_until, records.last()) {
-                shortened.push((record.context.account(), until));
-            }
+        let mut losses = Vec::from_iter(self.owners.losses().filter(|(_, until)| *until > since));
+        losses.sort_unstable_by_key(|&(number, until)| Reverse((until, number)));
+        let mut named = HashSet::new();
+        for (number, until) in losses {
+            let account = self
+                .entries
+                .get(&number)
+                .map(|it| it.record.sender.account());
+            let account = account.filter(|it| named.insert(it.clone()));
+            coverage.shortened.extend(account.map(|it| (it, until)));
         }
 
-        records.sort_unstable_by_key(|(number, _)| Reverse(*number));
-        shortened.sort_unstable_by_key(|(_, until)| Reverse(*until));
+        let records = self.entries.values().rev().map(|it| Arc::clone(&it.record));
         RecordList {
-            format: FORMAT.to_owned(),
-            version: VERSION,
-            complete_since: self.complete_since,
-            shortened,
-            records: Vec::from_iter(records.into_iter().map(|(_, record)| record)),
+            coverage,
+            records: records.collect(),
         }
     }
-}
 
-impl<P: Pile> Shares<P> {
-    /// Changes a pile. It is made if it is missing, and removed if it becomes empty.
-    fn change<T>(&mut self, key: u64, change: impl FnOnce(&mut P) -> T) -> T {
-        let pile = self.piles.entry(key).or_default();
-        let before = pile.size();
-        if let Some(rank) = pile.rank() {
-            self.ranks.remove(&(rank, key));
-        }
-
-        let result = change(pile);
-        self.size.records = self.size.records - before.records + pile.size().records;
-        self.size.weight = self.size.weight - before.weight + pile.size().weight;
-        if let Some(rank) = pile.rank() {
-            self.ranks.insert((rank, key));
-        } else {
-            self.piles.remove(&key);
-            // A pile that has been large must not keep its memory.
-            self.piles.shrink_to(2 * self.piles.len());
-        }
-        result
-    }
-
-    fn change_highest<T>(&mut self, change: impl FnOnce(&mut P) -> T) -> Option<T> {
-        let &(_, key) = self.ranks.last()?;
-        Some(self.change(key, change))
-    }
-}
-
-impl Pile for AccountRecords {
-    fn rank(&self) -> Option<Rank> {
-        let &((_, oldest), _) = self.clients.ranks.last()?;
-        Some((self.size().records, oldest))
-    }
-
-    fn size(&self) -> PileSize {
-        self.clients.size
-    }
-}
-
-impl Pile for ClientRecords {
-    fn rank(&self) -> Option<Rank> {
-        let &(oldest, ..) = self.records.front()?;
-        Some((self.records.len(), Reverse(oldest)))
-    }
-
-    fn size(&self) -> PileSize {
-        PileSize {
-            records: self.records.len(),
-            weight: self.weight,
-        }
-    }
-}
-
-impl ClientRecords {
-    fn add(&mut self, number: u64, mut record: Record) {
-        let start = UNIX_EPOCH + Duration::from_secs(record.timestamp.second());
-        let second = start..start + Duration::from_secs(1);
-        let latest = self.records.iter_mut().rev().take(MAX_ALTERNATING);
-        for (_, earlier) in latest.take_while(|(_, it)| second.contains(&it.timestamp.0)) {
-            // The size is the cheapest to compare.
-            let is_equal =
-                earlier.message.size == record.message.size && earlier.message == record.message;
-            if is_equal && earlier.context == record.context {
-                Arc::make_mut(earlier).messages = earlier.messages.saturating_add(record.messages);
-                return;
-            }
-        }
-        if let Some((_, last)) = self
-            .records
-            .back()
-            .filter(|(_, it)| it.context == record.context)
+    fn owner_of(&self, record: &Record) -> Owner {
+        let sender = &record.sender;
+        let is_oversized = record.event.reason == Cause::Size;
+        // In a flood, this is the owner of the latest record.
+        if let Some((_, latest)) = self.entries.last_key_value()
+            && latest.record.sender == *sender
+            && (latest.record.event.reason == Cause::Size) == is_oversized
         {
-            record.context = Arc::clone(&last.context);
+            return latest.owner;
         }
-
-        self.weight += weight(&record);
-        self.records.push_back((number, Arc::new(record)));
+        let client = self.hasher.hash_one(sender.client.as_deref());
+        [self.account_key(&sender.account(), is_oversized), client]
     }
 
-    /// Removes the oldest record, and returns its time.
-    fn pop(&mut self) -> Option<Timestamp> {
-        let (_, record) = self.records.pop_front()?;
-        self.weight -= weight(&record);
-        if self.records.capacity() > 4 * self.records.len() {
-            self.records.shrink_to_fit();
-        }
-        Some(record.timestamp)
+    /// Oversized messages count apart, so that a fleet beyond its rate, or in an outage, does not displace its own.
+    fn account_key(&self, account: &Account, is_oversized: bool) -> u64 {
+        self.hasher.hash_one((account, is_oversized))
     }
 }
 
-/// Fewer records are kept only if their texts are very long.
-fn weight(record: &Record) -> usize {
-    record.text_len().max(MIN_WEIGHT)
+impl Entry {
+    /// Fewer records are kept only if their texts are very long.
+    fn weight(&self) -> usize {
+        (self.line_len as usize).max(MIN_WEIGHT)
+    }
+}
+
+/// Replaces a value with an earlier one that is equal, so that the table has it once.
+fn share<T: Eq>(value: &mut Arc<T>, earlier: &Arc<T>) {
+    if value == earlier {
+        *value = Arc::clone(earlier);
+    }
 }
 
 /// The latest records of a client that are searched for an equal one.
 const MAX_ALTERNATING: usize = 16;
+/// The latest records of an IP address that are searched for those of a login.
+const MAX_EARLY: usize = 2_048;
 const MAX_RECORDS: usize = 10_000;
-/// Enough for usual names, two UUIDs and a hint.
-const MIN_WEIGHT: usize = 512;
+/// Enough for a line with usual names, two UUIDs and a hint.
+const MIN_WEIGHT: usize = 800;
 const MAX_BYTES: usize = MAX_RECORDS * MIN_WEIGHT;

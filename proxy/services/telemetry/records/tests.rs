@@ -1,6 +1,8 @@
+use std::time::{Duration, UNIX_EPOCH};
+
 use super::*;
 
-fn record(user: &str, client: &str, id: &str, second: u64) -> Record {
+pub(crate) fn record(user: &str, client: &str, id: &str, second: u64) -> Record {
     let fields = serde_json::json!({
         "timestamp": Timestamp(UNIX_EPOCH + Duration::from_secs(second)), "messages": 1,
         "connection": 1, "peer": "10.0.0.1:1", "user": user, "client": client, "direction": "send", "limit": 1,
@@ -10,7 +12,13 @@ fn record(user: &str, client: &str, id: &str, second: u64) -> Record {
 }
 
 fn empty() -> Records {
-    Records(Mutex::new(RecordTable::new(Timestamp(UNIX_EPOCH))))
+    let records = Records::default();
+    lock(&records.table).coverage.since = Timestamp(UNIX_EPOCH);
+    records
+}
+
+fn parse(text: &str) -> ReadFile {
+    ReadFile::parse(text.as_bytes(), Timestamp::now()).unwrap()
 }
 
 fn ids(list: &RecordList) -> Vec<&str> {
@@ -52,11 +60,11 @@ fn a_flooder_displaces_no_other_sender() {
         assert!(kept.contains(&list.records.len()), "{}", list.records.len());
 
         let lost_until = list.records[list.records.len() - 51].timestamp.second() - 1;
-        let [(Account::User { name, .. }, until)] = &list.shortened[..] else {
-            panic!("{:?}", list.shortened);
+        let [(Account::User { name, .. }, until)] = &list.coverage.shortened[..] else {
+            panic!("{:?}", list.coverage.shortened);
         };
         assert_eq!((&**name, until.second()), (user, lost_until));
-        assert_eq!(list.complete_since.second(), 0);
+        assert_eq!(list.coverage.since.second(), 0);
     }
 }
 
@@ -68,7 +76,10 @@ fn of_equal_senders_the_oldest_is_forgotten() {
     }
     let list = records.list();
     assert_eq!(list.records.last().unwrap().timestamp.second(), 8);
-    assert_eq!((list.complete_since.second(), list.shortened.len()), (7, 0));
+    assert_eq!(
+        (list.coverage.since.second(), list.coverage.shortened.len()),
+        (7, 0)
+    );
 }
 
 #[test]
@@ -78,29 +89,50 @@ fn a_restored_list_comes_before_the_new_records_and_keeps_its_gaps() {
     let stored = earlier.list().json();
 
     let records = Records::default();
-    records.restore(RecordList::parse(stored.as_bytes()).unwrap());
+    records.restore(parse(&stored).list);
     assert_eq!(records.list().json(), stored);
 
     let records = Records::default();
     records.add(record("b", "c", "new", 1));
-    records.restore(RecordList::parse(stored.as_bytes()).unwrap());
+    records.restore(parse(&stored).list);
     assert_eq!(ids(&records.list())[..2], ["new", "old"]);
 }
 
 #[test]
-fn another_file_or_a_later_format_is_named() {
-    for (text, expected) in [
-        ("", "is no list of refusals: EOF"),
-        (
-            r#"{"format":"sizegate-snapshot","version":1}"#,
-            "is no list",
-        ),
-        (
-            r#"{"format":"sizegate-refusals","version":2}"#,
-            "has the format 2",
-        ),
-    ] {
-        let error = RecordList::parse(text.as_bytes()).unwrap_err();
-        assert!(error.starts_with(expected), "{error}");
+fn a_flooder_that_shares_a_user_and_changes_its_id_displaces_no_later_record() {
+    let records = empty();
+    for second in 0..2_100 * 5 {
+        records.add(record("fleet", &format!("run{}", second / 5), "", second));
     }
+    (0..50).for_each(|job| records.add(record("fleet", "meter", &format!("job{job}"), 20_000)));
+    assert_eq!(
+        ids(&records.list())
+            .iter()
+            .filter(|id| id.starts_with("job"))
+            .count(),
+        50
+    );
+}
+
+#[test]
+fn control_characters_make_the_file_no_larger() {
+    let lengths = ["x", "\u{1}"].map(|character| {
+        let records = empty();
+        let id = character.repeat(256);
+        (0..12_000).for_each(|second| records.add(record("a", &id, &id, second)));
+        records.list().json().len()
+    });
+    assert!(lengths.iter().all(|len| *len <= MAX_BYTES), "{lengths:?}");
+}
+
+#[test]
+fn a_file_as_an_editor_saves_it_has_all_records() {
+    let records = empty();
+    (0..3).for_each(|second| records.add(record("a", "c", "id", second)));
+    let saved = format!("\u{FEFF}{}\n", records.list().json()).replace('\n', "\r\n");
+    let read = parse(&saved);
+    assert_eq!(
+        (read.is_damaged, read.list.records),
+        (false, records.list().records)
+    );
 }

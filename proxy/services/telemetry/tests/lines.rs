@@ -12,6 +12,7 @@ use tracing::Level;
 use crate::services::names::{ConnectionFields, LONGEST, bounded};
 use crate::services::telemetry::ceiling::LineCeiling;
 use crate::services::telemetry::closed;
+use crate::services::telemetry::refusals::{Scope, write};
 use crate::services::telemetry::{
     ConnectionSummary, Incident, LogFormat, LogSettings, Panic, RefusalLog, log, panicked, start,
 };
@@ -351,27 +352,15 @@ async fn the_readme_lists_every_field() {
         ..fields("c")
     };
     let log = written(LogFormat::Text, Level::INFO, || {
-        let remarks = crate::services::telemetry::RefusalRemarks {
-            repeats: 0,
-            is_lower_bound: true,
-            library: Some("l".to_owned()),
-            hint: Some("h".to_owned()),
-        };
-        let ids = gate::RefusedIds {
-            message_id: Some("m".to_owned()),
-            correlation_id: Some("c".to_owned()),
-        };
-        RefusalLog::default().add(
-            Instant::now(),
-            &fields,
-            crate::services::telemetry::RefusalEvent::Refused(
-                Refusal {
-                    ids,
-                    ..refusal("t")
-                },
-                remarks,
-            ),
-        );
+        let mut record = super::record_of(&fields, refusal("t"));
+        record.message.size_is_lower_bound = true;
+        record.message.message_id = Some("m".to_owned());
+        record.message.correlation_id = Some("c".to_owned());
+        Arc::make_mut(&mut record.sender).library = Some("l".to_owned());
+        let event = Arc::make_mut(&mut record.event);
+        (event.hint, event.over_burst, event.rolls_back) = (Some("h".to_owned()), true, true);
+        write(&record, Scope::Account);
+        RefusalLog::default().add(Instant::now(), record);
         RefusalLog::default().not_accepted(Instant::now(), &fields, not_accepted(2));
         Incident::Malformed(Side::Client, "w").log(&fields);
         Incident::Tls(Side::Broker, &io::Error::other("w")).log(&fields);

@@ -2,16 +2,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use gate::{Refusal, RefusalReason, Retry};
-use policy::{Action, Direction, Identity, VerdictKind};
+use policy::{Direction, Identity, VerdictKind};
 use tokio::time::Instant;
 use tracing::Level;
 
 use super::lines::{fields, not_accepted, refusal, written};
+use super::record_of;
 use crate::services::names::ConnectionFields;
+use crate::services::telemetry::records::{Cause, Event};
 use crate::services::telemetry::refusals::{INTERVAL, MOST_ADDRESSES, MOST_ENTRIES};
-use crate::services::telemetry::{
-    ClosedBy, DroppedMessages, Flush, LogFormat, RefusalEvent, RefusalLog, RefusalRemarks,
-};
+use crate::services::telemetry::{Flush, LogFormat, RefusalLog};
 
 /// The log lines of `events`.
 fn lines(events: impl FnOnce()) -> Vec<String> {
@@ -153,39 +153,67 @@ fn many_addresses_do_not_cause_many_lines() {
     assert_eq!(sum(&at_once, "messages") + sum(&later, "messages"), 10_000);
 }
 
+fn of_user<'a>(user: &'a str, client: &'a str) -> ConnectionFields<'a> {
+    let mut fields = fields(client);
+    fields.identity.user = Some(user);
+    fields
+}
+
 #[test]
 fn no_refusal_is_lost_when_the_table_is_full() {
     let (log, now) = (RefusalLog::default(), Instant::now());
-    // More lines than the rate limit allows. The dropped ones are counted.
-    let clients = MOST_ENTRIES + 100;
-    for client in 0..clients {
-        log.refused(now, &fields(&client.to_string()), refusal("t"));
+    let users = MOST_ENTRIES + 100;
+    for user in 0..users {
+        log.refused(now, &of_user(&user.to_string(), "c"), refusal("t"));
     }
-    assert_eq!(log.entries(), MOST_ENTRIES);
-    let written = lines(|| {
-        log.refused(now, &fields("0"), refusal("t"));
-        log.refused(now, &fields("one more"), refusal("t"));
-        log.refused(now, &fields("one more"), refusal("t"));
-        log.flush(now, Flush::All);
-    });
-    assert_eq!(sum(&written, "messages"), 3, "{written:?}");
+    assert_eq!(log.entries(), MOST_ENTRIES + 1);
+    let written = lines(|| log.flush(now, Flush::All));
+    assert_eq!(sum(&written, "messages"), 99, "{written:?}");
+    assert!(
+        written[0].contains("several_clients=true") && !written[0].contains("user="),
+        "{written:?}"
+    );
     log.flush(now + INTERVAL, Flush::Due);
     assert_eq!(log.entries(), 0);
+}
+
+#[test]
+fn a_fleet_beyond_its_rate_takes_few_lines_and_none_of_others() {
+    for has_one_user in [true, false] {
+        let (log, now) = (RefusalLog::default(), Instant::now());
+        let flood = lines(|| {
+            for device in (0..2_500).cycle().take(25_000).map(|it| it.to_string()) {
+                let user = if has_one_user { "fleet" } else { &device };
+                let reason = RefusalReason::Rate(Retry::Soon);
+                log.refused(
+                    now,
+                    &of_user(user, &device),
+                    Refusal {
+                        reason,
+                        ..refusal(&device)
+                    },
+                );
+            }
+            log.flush(now + INTERVAL, Flush::Due);
+        });
+        assert_eq!(sum(&flood, "messages"), 25_000);
+        assert!(flood.len() < 1_600, "{}", flood.len());
+
+        let other = lines(|| log.refused(now, &of_user("shop", "till"), refusal("order")));
+        assert!(
+            other[0].contains("user=\"shop\" client=\"till\" address=\"order\""),
+            "{other:?}"
+        );
+    }
 }
 
 #[test]
 fn only_a_lower_bound_is_marked_as_one() {
     let (log, now) = (RefusalLog::default(), Instant::now());
     let written = lines(|| {
-        let remarks = RefusalRemarks {
-            is_lower_bound: true,
-            ..Default::default()
-        };
-        log.add(
-            now,
-            &fields("a"),
-            RefusalEvent::Refused(of_size(7), remarks),
-        );
+        let mut record = record_of(&fields("a"), of_size(7));
+        record.message.size_is_lower_bound = true;
+        log.add(now, record);
         log.refused(now, &fields("b"), of_size(7));
     });
     assert!(written[0].contains("size=7 size_is_lower_bound=true"));
@@ -197,14 +225,10 @@ fn the_pause_between_lines_about_dropped_messages_doubles_up_to_a_minute() {
     let (log, start) = (RefusalLog::default(), Instant::now());
     let has_line = |second: &u64| {
         let now = start + Duration::from_secs(*second);
-        let one = DroppedMessages {
-            closed_by: ClosedBy::Sizegate,
-            direction: Direction::ToBroker,
-            address: None,
-            messages: 1,
-        };
+        let mut one = record_of(&fields("a"), refusal("t"));
+        one.event = Arc::new(Event::of_loss(Direction::ToBroker, Cause::Detached));
         let written = lines(|| {
-            log.add(now, &fields("a"), RefusalEvent::Dropped(one));
+            log.add(now, one);
             log.flush(now, Flush::Due);
         });
         !written.is_empty()
@@ -233,46 +257,4 @@ fn the_ids_of_many_batches_leave_room_for_the_lines_of_others() {
 
     lines(|| log.flush(now + INTERVAL, Flush::Due));
     assert_eq!(logged("d", 100), 100);
-}
-
-#[test]
-fn a_record_has_nothing_of_the_one_before() {
-    type Change = fn(&mut ConnectionFields<'_>, &mut Refusal, &mut RefusalRemarks);
-    let changes: [Change; 16] = [
-        |fields, _, _| fields.connection += 1,
-        |fields, _, _| fields.peer.set_port(1),
-        |fields, _, _| fields.protocol = None,
-        |fields, _, _| fields.identity.vhost = Some("shop"),
-        |fields, _, _| fields.identity.user = Some("app"),
-        |fields, _, _| fields.identity.client = Some("other"),
-        |fields, _, _| fields.group = Some("tills"),
-        |fields, _, _| fields.is_accepted = false,
-        |_, refusal, _| refusal.direction = Direction::ToClient,
-        |_, refusal, _| refusal.reason = RefusalReason::Rate(Retry::Never),
-        |_, refusal, _| refusal.limit += 1,
-        |_, refusal, _| refusal.rule = "--limit user:app=1000".into(),
-        |_, refusal, _| refusal.action = Action::Close,
-        |_, refusal, _| refusal.verdict = VerdictKind::WouldDeny,
-        |_, _, remarks| remarks.library = Some("pika".to_owned()),
-        |_, _, remarks| remarks.hint = Some("split it".to_owned()),
-    ];
-    let add = |log: &RefusalLog, change: Change| {
-        let (mut fields, mut refusal, mut remarks) =
-            (fields("c"), refusal("t"), RefusalRemarks::default());
-        change(&mut fields, &mut refusal, &mut remarks);
-        log.add(
-            Instant::now(),
-            &fields,
-            RefusalEvent::Refused(refusal, remarks),
-        );
-        Arc::clone(&log.records().list().records[0].context)
-    };
-
-    for change in changes {
-        let log = RefusalLog::default();
-        let before = add(&log, |_, _, _| {});
-        let after = add(&log, change);
-        assert_ne!(after, before);
-        assert_eq!(after, add(&RefusalLog::default(), change));
-    }
 }

@@ -22,23 +22,13 @@ pub(super) mod sampler;
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-use gate::RefusedIds;
 use policy::{Direction, JudgedMessage, SetBy, VerdictKind};
 
 use self::note::{Note, SampledMessage};
 use self::sampler::Novelty;
 use super::senders::clients::RowState;
 use super::{ConnectionTraffic, Traffic, lock};
-use crate::services::names::{ClientKey, ConnectionFields, bounded_ids};
-
-impl ConnectionTraffic {
-    /// Gives its ids to the message over its limit that has just been observed.
-    pub(crate) fn name_refusal(&mut self, ids: &RefusedIds) {
-        if let Some(sample) = self.samples.last_mut().filter(|_| !ids.is_empty()) {
-            sample.ids.clone_from(ids);
-        }
-    }
-}
+use crate::services::names::{ClientKey, ConnectionFields};
 
 impl Traffic {
     /// The first step. Returns the size from which the gate is to show further messages in that direction.
@@ -95,9 +85,8 @@ impl Traffic {
         &self,
         connection: &mut ConnectionTraffic,
         fields: &ConnectionFields<'_>,
-        mut sample: SampledMessage,
+        sample: SampledMessage,
     ) -> Arc<Note> {
-        let ids = std::mem::take(&mut sample.ids);
         let direction = sample.direction;
         let size = sample.size;
         let is_under_default = sample.set_by == SetBy::Default;
@@ -116,7 +105,7 @@ impl Traffic {
             let sampler = &mut connection.sampler;
             sampler.stored(direction, size, novelty, &self.sampling);
         } else {
-            self.add_oversized(note.message.clone(), note.verdict, &bounded_ids(&ids));
+            self.add_oversized(note.message.clone(), note.verdict);
             if is_under_default {
                 lock(&self.totals).add_over_default(direction, size);
             }

@@ -3,7 +3,6 @@
 use std::ops::Deref;
 use std::sync::Arc;
 
-use gate::RefusedIds;
 use policy::{
     AddressSyntax, Alias, ByteSize, ClientNames, Direction, Identity, JudgedMessage, KindSet,
     Limit, Limits, Policy, RuleLabel, SelectorKind, SetBy, VerdictKind,
@@ -26,8 +25,6 @@ pub(crate) struct SampledMessage {
     pub(crate) has_own_id: bool,
     pub(crate) aliases: Box<[Alias]>,
     pub(crate) has_copies: bool,
-    /// Only a message over its limit has these.
-    pub(crate) ids: RefusedIds,
 }
 
 impl SampledMessage {
@@ -45,7 +42,6 @@ impl SampledMessage {
             has_own_id: message.limits.has_client_id(),
             aliases: message.limits.aliases().cloned().collect(),
             has_copies: message.has_copies,
-            ids: RefusedIds::default(),
         }
     }
 }

@@ -3,7 +3,6 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use gate::RefusedIds;
 use policy::{Direction, Limit, RuleLabel, VerdictKind};
 use tokio::time::Instant;
 
@@ -62,10 +61,8 @@ impl NotedMessage {
             && self.has_user_of(other)
     }
 
-    /// Whether both have the same user. A client without a user name counts as a user of its own.
     fn has_user_of(&self, other: &Self) -> bool {
-        let (own, other) = (&self.client, &other.client);
-        own == other || own.user.is_some() && (&own.user, &own.vhost) == (&other.user, &other.vhost)
+        self.client.has_user_of(&other.client)
     }
 }
 
@@ -93,17 +90,7 @@ pub(crate) struct Refusals {
     pub(crate) message: NotedMessage,
     pub(crate) verdict: VerdictKind,
     pub(crate) has_several_clients: bool,
-    /// The ids of the latest ones, the newest first; at most [`MAX_IDS`].
-    pub(crate) ids: Vec<NamedRefusal>,
     latest_size: u64,
-}
-
-/// A message over its limit that has ids.
-#[derive(Clone, Debug)]
-pub(crate) struct NamedRefusal {
-    pub(crate) ids: RefusedIds,
-    /// Its own size, which may be below that of its entry.
-    pub(crate) size: u64,
 }
 
 /// The latest refusals, and the largest messages.
@@ -117,17 +104,8 @@ pub(crate) struct NotedMessages {
 
 impl NotedMessages {
     /// Adds a refused message.
-    pub(crate) fn refuse(
-        &mut self,
-        mut refused: NotedMessage,
-        verdict: VerdictKind,
-        latest_ids: &RefusedIds,
-    ) {
+    pub(crate) fn refuse(&mut self, mut refused: NotedMessage, verdict: VerdictKind) {
         let latest_size = refused.size;
-        let mut ids = Vec::from_iter((!latest_ids.is_empty()).then(|| NamedRefusal {
-            ids: latest_ids.clone(),
-            size: latest_size,
-        }));
         let mut has_several_clients = false;
         let earlier = self
             .refused
@@ -136,10 +114,6 @@ impl NotedMessages {
         if let Some(at) = earlier {
             let entry = self.refused.remove(at);
             let earlier = entry.message;
-            let has_same_ids =
-                latest_ids.is_empty() || entry.ids.first().is_some_and(|it| it.ids == *latest_ids);
-            ids.extend(entry.ids.into_iter().filter(|it| it.ids != *latest_ids));
-            ids.truncate(MAX_IDS);
 
             // Only their IP addresses tell clients without an id apart.
             has_several_clients = entry.has_several_clients
@@ -151,7 +125,7 @@ impl NotedMessages {
 
             refused.messages += earlier.messages;
             refused.size = refused.size.max(earlier.size);
-            if entry.latest_size == latest_size && has_same_ids {
+            if entry.latest_size == latest_size {
                 refused.same_size += earlier.same_size;
             }
         } else if self.refused.len() >= MOST_MESSAGES {
@@ -163,7 +137,6 @@ impl NotedMessages {
             message: refused,
             verdict,
             has_several_clients,
-            ids,
             latest_size,
         });
     }
@@ -176,13 +149,7 @@ impl NotedMessages {
         client: ClientKey,
     ) {
         let is_listed = |it: &&mut Refusals| it.verdict == verdict && it.message.is_like(early);
-        // It is not known which of the ids is its own.
-        let Some(entry) = self
-            .refused
-            .iter_mut()
-            .find(is_listed)
-            .filter(|it| it.ids.is_empty())
-        else {
+        let Some(entry) = self.refused.iter_mut().find(is_listed) else {
             return;
         };
         entry.message.messages -= 1;
@@ -193,7 +160,7 @@ impl NotedMessages {
             client,
             ..early.clone()
         };
-        self.refuse(confirmed, verdict, &RefusedIds::default());
+        self.refuse(confirmed, verdict);
     }
 
     /// Adds a message to the largest ones if it is one of them. Returns the size that further ones must
@@ -238,6 +205,4 @@ impl NotedMessages {
 
 /// The most messages in each list. With the longest names, both take 100 KiB.
 pub(crate) const MOST_MESSAGES: usize = 32;
-/// An entry keeps the ids of this many messages.
-pub(crate) const MAX_IDS: usize = 16;
 const HOUR: Duration = Duration::from_hours(1);

@@ -22,8 +22,6 @@ mod timeline;
 #[cfg(test)]
 mod types;
 
-use http_body_util::Full;
-use hyper::body::Bytes;
 use hyper::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, HOST, HeaderName, HeaderValue, REFERRER_POLICY,
     X_CONTENT_TYPE_OPTIONS,
@@ -34,7 +32,7 @@ use tokio::net::TcpListener;
 use self::answer::Answer;
 use self::question::PageQuestion;
 use crate::services::blocking::{BlockingError, Turns};
-use crate::sockets::admin::http::{self, found, method_not_allowed, text};
+use crate::sockets::admin::http::{self, Body, found, method_not_allowed, text};
 use crate::tools::live::facts::{Facts, LiveQuestion};
 use crate::tools::report::collect::Suggestion;
 use crate::tools::shared::text::json_text;
@@ -43,22 +41,26 @@ use crate::tools::team;
 /// Serves the page until the task ends.
 pub(crate) async fn serve_facts(listener: TcpListener, facts: Facts) {
     let policy = document::content_security_policy();
-    http::serve(listener, move |request| {
-        let (facts, policy) = (facts.clone(), policy.clone());
-        async move {
-            let mut response = respond(&request, facts).await;
-            let headers = response.headers_mut();
-            headers.entry(CONTENT_SECURITY_POLICY).or_insert(policy);
-            for (name, value) in HEADERS {
-                headers.insert(name, HeaderValue::from_static(value));
+    http::serve(
+        listener,
+        |_| false,
+        move |request| {
+            let (facts, policy) = (facts.clone(), policy.clone());
+            async move {
+                let mut response = respond(&request, facts).await;
+                let headers = response.headers_mut();
+                headers.entry(CONTENT_SECURITY_POLICY).or_insert(policy);
+                for (name, value) in HEADERS {
+                    headers.insert(name, HeaderValue::from_static(value));
+                }
+                response
             }
-            response
-        }
-    })
+        },
+    )
     .await;
 }
 
-async fn respond<B>(request: &Request<B>, facts: Facts) -> Response<Full<Bytes>> {
+async fn respond<B>(request: &Request<B>, facts: Facts) -> Response<Body> {
     if !request.headers().get(HOST).is_some_and(http::is_address) {
         return text(
             StatusCode::FORBIDDEN,
@@ -81,11 +83,16 @@ async fn respond<B>(request: &Request<B>, facts: Facts) -> Response<Full<Bytes>>
                 Err(_) => text(StatusCode::SERVICE_UNAVAILABLE, "cannot make the report"),
             }
         }
-        "/page.json" => match answer(facts, PageQuestion::of(request.uri())).await {
-            Ok(json) => found("application/json", json),
-            Err(_) => text(StatusCode::SERVICE_UNAVAILABLE, "cannot make the report"),
+        "/page.json" => match PageQuestion::of(request.uri()) {
+            Ok(question) => match answer(facts, question).await {
+                Ok(json) => found("application/json", json),
+                Err(_) => text(StatusCode::SERVICE_UNAVAILABLE, "cannot make the report"),
+            },
+            Err(fault) => text(StatusCode::BAD_REQUEST, fault),
         },
-        path if path.starts_with(team::PREFIX) => team::respond(request.uri().clone(), facts).await,
+        path if path.starts_with(team::PREFIX) => {
+            team::respond(request.uri(), facts.services).await
+        }
         _ => text(StatusCode::NOT_FOUND, "not found"),
     }
 }

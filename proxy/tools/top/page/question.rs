@@ -16,7 +16,7 @@ pub(super) struct PageQuestion {
 
 impl PageQuestion {
     /// An unknown value counts as the default.
-    pub(super) fn of(uri: &hyper::Uri) -> Self {
+    pub(super) fn of(uri: &hyper::Uri) -> Result<Self, &'static str> {
         let field = |name: &str| {
             let mut fields = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
             let (_, value) = fields.find(|(key, _)| key == name).unwrap_or_default();
@@ -27,7 +27,7 @@ impl PageQuestion {
             "messages" => Measure::Messages,
             _ => Measure::Bytes,
         };
-        let mut query = Query::new(&filter_in(uri), Sort::Now(measure));
+        let mut query = Query::new(&filter_in(uri)?, Sort::Now(measure));
         if field("way") == "received" {
             query.direction = Direction::ToClient;
         }
@@ -44,7 +44,7 @@ impl PageQuestion {
             user: field("user"),
             id: field("id"),
         });
-        Self { query, details }
+        Ok(Self { query, details })
     }
 
     /// The searches in the records: for the filter, and for the client in the open details.

@@ -104,7 +104,16 @@ export type FoundRecords = {
   records: Array<object>;
   complete_since: string;
   shortened: Array<[string, string]>;
+  gaps: Array<Gap>;
 };
+
+export type Gap = {
+  from: string;
+  until: string;
+  cause: GapCause;
+};
+
+export type GapCause = "interrupted" | "flood" | "damaged" | "unwritten";
 
 export type Group = {
   name: string;

@@ -138,7 +138,11 @@ pub(super) fn record_card(mut listing: Listing<'_>, label: &str, most: usize) ->
     let none = || vec![paragraph("sizegate has no such record.")];
     let mut blocks = table(listing, label, most).unwrap_or_else(none);
     blocks.extend(coverage);
-    Card::new("records", "Records of messages over their limit", blocks)
+    Card::new(
+        "records",
+        "Records of messages over a limit or lost",
+        blocks,
+    )
 }
 
 pub(super) fn rules(scope: &TableScope<'_>) -> Card {

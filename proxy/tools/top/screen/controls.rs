@@ -7,6 +7,7 @@ use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 
 use super::cursor::Cursor;
 use super::views::{Overlay, OverlayKind, VIEWS, View};
+use crate::settings::cli::subcommands::MAX_FILTER;
 use crate::tools::top::query::{Measure, Query, Sort, Span};
 
 #[derive(Debug)]
@@ -61,7 +62,7 @@ impl Controls {
 
     /// Adds a character to the filter while that is typed. Pasted text never counts as keys.
     pub(super) fn paste(&mut self, character: char) {
-        if self.is_typing && self.query.filter.len() < MAX_FILTER {
+        if self.is_typing && self.query.filter.len() + character.len_utf8() <= MAX_FILTER {
             self.query.filter.push(character);
         }
     }
@@ -174,5 +175,3 @@ impl Controls {
 
 /// The characters that an arrow key scrolls to the side.
 const SCROLLED_COLUMNS: isize = 20;
-/// In bytes. It is enough for the longest vhost, user and client id together.
-const MAX_FILTER: usize = 1_024;

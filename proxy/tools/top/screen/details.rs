@@ -5,6 +5,7 @@ use policy::Direction;
 use super::sheet::Sheet;
 use crate::tools::report::attention::{Attention, RowIndex};
 use crate::tools::report::links::{is_row_of, linked};
+use crate::tools::report::records::fields;
 use crate::tools::report::timeline::SlotReport;
 use crate::tools::report::{GroupReport, RuleReport};
 use crate::tools::shared::rich::Text;
@@ -34,7 +35,7 @@ pub(super) fn details(sheet: &mut Sheet, chosen: &TableScope<'_>, row: &Row<'_>)
         Subject::User(user) => view.draw(details::user(scope, user)),
         Subject::Client(client) => view.client(client),
         Subject::Record(record) => {
-            records::fields(record).for_each(|(name, value)| view.sheet.field(&name, &value));
+            fields(record).for_each(|(name, value)| view.sheet.field(&name, &value));
         }
         Subject::Slot(slot) => view.slot(chosen, slot),
         Subject::Attention(attention) => view.attention(attention, row),

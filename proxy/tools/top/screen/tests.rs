@@ -381,7 +381,7 @@ fn the_details_of_a_client_explain_its_vanished_message() {
     desk.expect("\x1b", &["Filter: 0777"]);
     desk.expect("/0001\n", &["!refused"]);
     desk.expect("\n", &["Client id sensor-0001"]);
-    desk.expect("⇲", &["over their limit: none"]);
+    desk.expect("⇲", &["or lost: none"]);
 }
 
 #[test]

@@ -183,7 +183,7 @@ pub(crate) fn refusals<'a>(
 pub(crate) fn records<'a>(scope: &TableScope<'a>, client: &Named) -> Option<Part<'a>> {
     let known = records::known_of(scope, client)?;
     let listing = records::these_records(scope, Some(known));
-    let title = Title("Records", " of its messages over their limit".into());
+    let title = Title("Records", " of its messages over a limit or lost".into());
     Some(Part::List(ListKind::Records, title, listing))
 }
 

@@ -22,7 +22,7 @@ pub(super) use self::notation::Notation;
 use super::filter::Filter;
 use super::headings::{AGO, LIMIT, OUTAGES, RULE, VHOST};
 use super::query::{Query, Span};
-use crate::services::telemetry::Record;
+use crate::services::telemetry::records::Record;
 use crate::services::traffic::{Outdated, ProblemKind, ProblemReport};
 use crate::settings::cli::counted;
 use crate::tools::report::attention::Attention;

@@ -1,7 +1,7 @@
 //! The names of users and clients in cells, and the rows that they open on the page.
 
 use super::{Notation, TableScope};
-use crate::services::telemetry::Record;
+use crate::services::telemetry::records::Record;
 use crate::tools::report::marks::NO_USER;
 use crate::tools::report::timeline::BusyReport;
 use crate::tools::report::{ClientName, GroupReport};
@@ -81,15 +81,15 @@ impl From<&BusyReport> for Named {
 /// The names that the client of a record has in the other tables.
 impl From<&Record> for Named {
     fn from(record: &Record) -> Self {
-        let context = &record.context;
-        let parts = [&context.user, &context.client].into_iter().flatten();
+        let sender = &record.sender;
+        let parts = [&sender.user, &sender.client].into_iter().flatten();
         let mut parts = Vec::from_iter(parts.map(String::as_str).filter(|name| !name.is_empty()));
         parts.dedup();
         let name = match parts[..] {
-            [] => context.peer.ip().to_string(),
+            [] => sender.peer.ip().to_string(),
             _ => parts.join(" "),
         };
-        let names = [&context.vhost, &context.user, &context.client];
+        let names = [&sender.vhost, &sender.user, &sender.client];
         client(&name, names.map(Option::as_deref))
     }
 }

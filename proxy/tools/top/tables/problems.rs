@@ -19,7 +19,8 @@ pub(crate) fn problems<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     // Only its record has the id of a message.
     let known = known(scope, &scope.query.filter).filter(|_| !scope.filter.is_empty());
     let records = known.into_iter().flat_map(|known| known.records);
-    let found = records.map(|record| record.context.verdict == VerdictKind::WouldDeny.as_str());
+    let refusals = records.filter(|record| record.event.verdict != VerdictKind::Allowed);
+    let found = refusals.map(|record| record.event.verdict == VerdictKind::WouldDeny);
     let dry_runs = kept_oversized(scope)
         .map(|entry| entry.dry_run)
         .chain(found);

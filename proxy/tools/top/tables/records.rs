@@ -4,11 +4,10 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use policy::{Direction, VerdictKind};
-use serde_json::Value;
 
 use super::{Cell, Listing, Row, Subject, TableScope, Tone, cell, rule_cell};
-use crate::services::telemetry::Record;
-use crate::tools::report::records::{is_exact, matching, moment};
+use crate::services::telemetry::records::Record;
+use crate::tools::report::records::{caveat, fields, matching, moment};
 use crate::tools::report::wanted::Match;
 use crate::tools::shared::rich::{Emphasis, Named, RowKind, Run, Text, quiet};
 use crate::tools::shared::text::{Heading, bytes};
@@ -55,8 +54,12 @@ pub(crate) fn filter_for(client: &Named) -> String {
         ("client", &client.id),
         ("peer", if is_nameless { &client.name } else { "" }),
     ];
-    let names = names.into_iter().filter(|(_, name)| !name.is_empty());
-    // A comma in a name could begin another selector.
+    // A comma in a name could begin another selector. In a vhost, a star cannot stand for it.
+    let is_usable =
+        |kind: &str, name: &str| !name.is_empty() && (kind != "vhost" || !name.contains(','));
+    let names = names
+        .into_iter()
+        .filter(|(kind, name)| is_usable(kind, name));
     let selectors = names.map(|(kind, name)| format!("{kind}:{}", name.replace(',', "*")));
     Vec::from_iter(selectors).join(",")
 }
@@ -78,11 +81,8 @@ pub(crate) fn records<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     let known = known(scope, filter);
     let searched = known.as_ref().filter(|known| known.covers_all);
     let best = searched.and_then(|known| known.records.first());
-    let caveat = best
-        .is_some_and(|record| !is_exact(record, filter))
-        .then(|| format!("No record has exactly {}.", scope.notation.quoted(filter)));
     Listing {
-        caveat,
+        caveat: best.and_then(|record| caveat(record, filter, &scope.notation.quoted(filter))),
         ..these_records(scope, known)
     }
 }
@@ -95,9 +95,17 @@ pub(crate) fn these_records<'a>(
     let (title, rows, total): (_, Vec<_>, _) = match known {
         Some(known) => {
             let rows = known.records.iter().map(|record| record_row(scope, record));
-            ("RECORDS", rows.collect(), Some(known.coverage))
+            (
+                "RECORDS of messages over a limit or lost",
+                rows.collect(),
+                Some(known.coverage),
+            )
         }
-        None => ("LATEST IDS", stored_ids(scope), None),
+        None => (
+            "LATEST IDS of messages over their limit",
+            stored_ids(scope),
+            None,
+        ),
     };
 
     // A phone shows only the first columns, and an id says more than its client.
@@ -107,7 +115,7 @@ pub(crate) fn these_records<'a>(
         false => [CLIENT, MESSAGE_ID],
     };
     Listing {
-        title: format!("{title} of messages over their limit"),
+        title: title.to_owned(),
         printed: vec![
             COUNT,
             SIZE,
@@ -146,7 +154,7 @@ pub(crate) fn these_records<'a>(
 }
 
 fn record_row<'a>(scope: &TableScope<'a>, record: &'a Record) -> Row<'a> {
-    let (context, message) = (&record.context, &record.message);
+    let (sender, event, message) = (&record.sender, &record.event, &record.message);
     let notation = scope.notation;
     let name = scope.link(record.into());
 
@@ -154,7 +162,7 @@ fn record_row<'a>(scope: &TableScope<'a>, record: &'a Record) -> Row<'a> {
     // The month, the day and the time of day leave more room for the ids.
     let short_time = time.to_string().get(5..19).map(|it| it.replace('T', " "));
     let size = match message.size {
-        Some(size) => notation.size(size, context.limit.unwrap_or(0)),
+        Some(size) => notation.size(size, event.limit.unwrap_or(0)),
         None => notation.none().into(),
     };
     let mut cells = vec![
@@ -163,16 +171,16 @@ fn record_row<'a>(scope: &TableScope<'a>, record: &'a Record) -> Row<'a> {
         cell(TIME, time).by(record.timestamp.second()),
         cell(UTC, short_time),
         cell(SIZE, notation.bound(message.size_is_lower_bound) + size).by(message.size),
-        match context.limit {
+        match event.limit {
             Some(limit) => scope.limit(limit),
             None => cell(LIMIT, notation.none()).by(None),
         },
         cell(COUNT, notation.count(record.messages)),
-        rule_cell(&context.rule),
     ];
+    cells.extend(event.rule.as_deref().map(rule_cell));
     let address = message.address.as_ref();
     cells.extend(address.map(|it| cell(ADDRESS, RowKind::Address.link(it))));
-    cells.extend(present([(VHOST, &context.vhost)]));
+    cells.extend(present([(VHOST, &sender.vhost)]));
     if notation.is_page() {
         cells.extend(folded_cells(scope, record));
     } else {
@@ -183,11 +191,11 @@ fn record_row<'a>(scope: &TableScope<'a>, record: &'a Record) -> Row<'a> {
         ]));
     }
 
-    let tone = match is_forwarded(record) {
+    let tone = match event.verdict == VerdictKind::WouldDeny {
         true => Tone::Warning,
         false => Tone::Alarm,
     };
-    let key = (record.timestamp, context.connection, message);
+    let key = (record.timestamp, sender.connection, event.reason, message);
     Row::new(key, Subject::Record(record), tone, cells)
 }
 
@@ -211,32 +219,19 @@ fn folded_cells(scope: &TableScope<'_>, record: &Record) -> Vec<Cell> {
     cells
 }
 
-/// All fields of a record, with their names in the log.
-pub(crate) fn fields(record: &Record) -> impl Iterator<Item = (String, String)> {
-    let Ok(Value::Object(fields)) = serde_json::to_value(record) else {
-        unreachable!("a record is an object");
-    };
-    fields.into_iter().map(|(name, value)| match value {
-        Value::String(text) => (name, text),
-        other => (name, other.to_string()),
-    })
-}
-
 fn outcome(record: &Record) -> String {
-    let is_delivery = record.context.direction == Direction::ToClient.as_str();
+    let event = &record.event;
+    let is_delivery = event.direction == Direction::ToClient;
     let subject = if is_delivery { "delivery " } else { "" };
-    let verb = match is_forwarded(record) {
-        true => "forwarded",
-        false => "refused",
+    let verb = match event.verdict {
+        VerdictKind::WouldDeny => "forwarded",
+        VerdictKind::Denied => "refused",
+        VerdictKind::Allowed => "lost",
     };
-    match &record.context.reason {
+    match event.reason.field() {
         Some(reason) => format!("{subject}{verb} ({reason})"),
         None => format!("{subject}{verb}"),
     }
-}
-
-fn is_forwarded(record: &Record) -> bool {
-    record.context.verdict == VerdictKind::WouldDeny.as_str()
 }
 
 /// A snapshot has no records, but the latest ids of each sum. It knows neither their times nor their limits.
@@ -249,7 +244,10 @@ fn stored_ids<'a>(scope: &TableScope<'a>) -> Vec<Row<'a>> {
                 (MESSAGE_ID, &ids.message_id),
                 (CORRELATION_ID, &ids.correlation_id),
             ];
-            let terms = Vec::from_iter(present(own).map(|id| format!("text:{}", id.text)));
+            let fields = ["message_id", "correlation_id"].into_iter().zip(own);
+            let terms = Vec::from_iter(
+                fields.filter_map(|(key, (_, id))| Some(format!("{key}:{}", id.as_ref()?))),
+            );
             let quality = scope.filter.compare(&entry.found_by, &terms);
 
             let mut cells = vec![

@@ -118,6 +118,14 @@ impl ChannelState {
         false
     }
 
+    /// See [`Transaction::roll_back`].
+    pub(super) fn roll_back(&mut self) -> u64 {
+        match &mut self.mode {
+            ChannelMode::Tx(transaction) => transaction.roll_back(),
+            ChannelMode::Plain | ChannelMode::Confirm(_) => 0,
+        }
+    }
+
     /// Records a delivery that sizegate has just rejected, if the channel has a transaction.
     pub(super) fn record_refused_delivery(&mut self, delivery: RefusedDelivery) {
         if let ChannelMode::Tx(transaction) = &mut self.mode {

@@ -22,6 +22,8 @@ pub(crate) struct Transaction {
     number: u64,
     /// The acknowledgements and rejects that sizegate has sent on the client's behalf.
     settled: Vec<u8>,
+    /// The client's messages that the broker stores at the commit.
+    published: u64,
     /// Whether the client has received or sent a message, and so has a reason of its own to commit.
     has_work: bool,
     /// Whether the client has acknowledged or rejected a delivery.
@@ -71,6 +73,11 @@ impl Transaction {
         };
     }
 
+    /// Records a rollback. Returns the number of the messages that it discards.
+    pub(crate) fn roll_back(&mut self) -> u64 {
+        std::mem::take(&mut self.published)
+    }
+
     pub(crate) fn commit_ok(&mut self) {
         self.is_committing = false;
     }
@@ -100,7 +107,10 @@ impl Transaction {
             *timer = Timer::default();
         }
         // A client can publish without a delivery, and the commit of that message also frees its consumer.
-        self.may_commit_by_itself |= matches!(method, ContentMethod::Publish(_));
+        if matches!(method, ContentMethod::Publish(_)) {
+            self.may_commit_by_itself = true;
+            self.published += 1;
+        }
     }
 
     pub(crate) fn record_answer(&mut self) {

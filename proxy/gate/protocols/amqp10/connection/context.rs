@@ -123,7 +123,7 @@ impl Shared {
         recorder: &mut Recorder<'_>,
     ) -> LateTransfer {
         if let Some(txn_id) = txn_id(incoming.transfer) {
-            self.transactions.add(txn_id, &Cause::too_late());
+            self.transactions.add(txn_id, &Cause::too_late(), recorder);
         }
         self.closed_senders.record(incoming, recorder)
     }

@@ -54,7 +54,7 @@ impl Session {
 
         let cause = delivery.cause(incoming.transfer)?;
         if let (Some(Escalation::RollBack), Some(txn_id)) = (escalation, delivery.txn_id()) {
-            cx.shared.transactions.add(txn_id, &cause);
+            cx.shared.transactions.add(txn_id, &cause, recorder);
         }
         if !delivery.is_refused() {
             let has_outcome = delivery.needs_outcome_first(cx.guard.on_oversize());

@@ -95,7 +95,7 @@ impl Session {
         }
 
         if let (Side::Client, Some(txn_id)) = (from, txn_id(transfer)) {
-            cx.shared.transactions.add(txn_id, cause);
+            cx.shared.transactions.add(txn_id, cause, recorder);
         }
 
         self.keep_window_open(from, cx);

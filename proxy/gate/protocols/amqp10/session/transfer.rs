@@ -351,6 +351,9 @@ impl Session {
             }
             if incoming.is_last() {
                 deliveries.unfinished.finish();
+                if let Some(txn_id) = delivery.txn_id().filter(|_| !is_aborted) {
+                    cx.shared.transactions.count(txn_id, recorder);
+                }
             }
         }
 

@@ -45,6 +45,7 @@ pub(crate) enum Report {
 #[derive(Default)]
 pub(crate) struct Log {
     pub(crate) reports: Vec<Report>,
+    pub(crate) rolled_back: u64,
     hints: Vec<Hints>,
     /// The most bytes that the tables of the gate may take.
     room: Option<usize>,
@@ -74,6 +75,10 @@ impl Observer for Log {
     fn dropped_after_detach(&mut self, _: Direction, _: Option<&str>) {}
 
     fn sent_after_close(&mut self, _: Option<&str>) {}
+
+    fn rolled_back(&mut self, messages: u64) {
+        self.rolled_back += messages;
+    }
 
     fn not_accepted(&mut self, messages: NotAccepted) {
         self.reports.push(Report::NotAccepted(messages));

@@ -373,7 +373,7 @@ fn what_cannot_be_read_has_the_smallest_limit() {
             vec![annotations(&described(0x24, &[&hidden])), roomy.clone()],
         ),
         (0, vec![annotations(BARE_ARRAY), roomy.clone()]),
-        (0x468C_0100, vec![roomy.clone()]),
+        (0x468C_0100, vec![roomy]),
     ] {
         let transfer = Transfer {
             message_format: Some(format),

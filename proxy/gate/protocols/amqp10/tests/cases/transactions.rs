@@ -88,6 +88,25 @@ fn a_commit_after_a_refusal_rolls_back_and_fails_with_the_reason() {
 }
 
 #[test]
+fn the_other_messages_of_a_failed_transaction_are_reported_once() {
+    let mut raw = with_coordinator(OnOversize::Reject);
+    let messages = [
+        (b"t", 10),
+        (b"u", 10),
+        (b"t", 10),
+        (b"t", 101),
+        (b"t", 101),
+        (b"u", 10),
+        (b"t", 10),
+    ];
+    let reported = (0..).zip(messages).map(|(id, (txn_id, size))| {
+        raw.sends(Side::Client, &within(txn_id, first(id), size));
+        raw.gate.log.rolled_back
+    });
+    assert_eq!(Vec::from_iter(reported), [0, 0, 0, 2, 2, 2, 3]);
+}
+
+#[test]
 fn a_commit_rolls_back_if_one_of_its_messages_has_followed_the_detach() {
     let mut raw = with_coordinator(OnOversize::Reject);
     raw.passes(Side::Client, &detach(CLIENT, OUT));
