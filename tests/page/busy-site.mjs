@@ -65,7 +65,7 @@ export function busySite() {
     largest: [message(sensor, "roof/dump", 2280), message(orders, "events/order.0", 180)],
     oversized,
     unlisted_oversized: 14,
-    records: { filter: "", matches: oversized.length, records: oversized.map(recordOf), complete_since: "2029-12-29T14:10:00.000000Z", shortened: [] },
+    records: { filter: "", matches: oversized.length, records: oversized.map(recordOf), complete_since: "2029-12-29T14:10:00.000000Z", shortened: [], gaps: [] },
     rules: [
       { ...ruleOf(USERS[3]), refused: { messages: 46, bytes: 70 * MI } },
       ruleOf(USERS[0]),
