@@ -104,7 +104,7 @@ pageTest("behind that recipe, no path, query or name without its password leads 
   const port = await startNginx((await startSite()).live);
   assert.match(await answerTo(port, "bob:bob-secret", "/refusals/refusals.json"), /^200 \{"team":"vhost:billing".*invoices/);
   assert.match(await answerTo(port, "bob:alice-secret", "/refusals/refusals.json"), /^401 .*401 Authorization Required/s);
-  assert.match(await answerTo(port, "carol:carol-secret", "/refusals/"), /^404 this path names no team/);
+  assert.match(await answerTo(port, "carol:carol-secret", "/refusals/"), /^404 your login has no team/);
   assert.equal(await answerTo(port, "", "/"), "200 the site");
 
   const ends = ["../vhost:billing/", "%2e%2e/vhost:billing/", "..%2Fvhost:billing%2F", "%252e%252e/vhost:billing/", "../../live.json",
@@ -113,10 +113,10 @@ pageTest("behind that recipe, no path, query or name without its password leads 
   for (const end of ends) assert.doesNotMatch(await answerTo(port, "alice:alice-secret", `/refusals/${end}`), OF_BILLING, end);
 });
 
-pageTest("a team's page says that the messages of a dry run have passed, and is legible on a phone", async (visit, page) => {
+pageTest("a team's page says that the messages of a dry run were forwarded, and is legible on a phone", async (visit, page) => {
   const { url } = await startSite("--dry-run");
   await page.goto(`${url}for/vhost:shop/`);
-  await visit.has("#refusals", "Passed orders/4711", "sizegate forwarded the message", "Once the limit is enforced");
+  await visit.has("#refusals", "Forwarded orders/4711", "sizegate forwarded the message", "Once the limit is enforced");
   assert.doesNotMatch(await page.innerText("#refusals"), /Refused|sizegate refused|no error/);
 
   // axe-core waits for timers of no length, which the page's stopped clock would never fire.
