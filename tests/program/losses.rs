@@ -69,6 +69,25 @@ fn the_other_messages_of_a_transaction_are_counted() {
 }
 
 #[test]
+fn a_client_that_dies_in_its_transaction_has_no_record() {
+    let node = Conversation::start(&[LIMIT]);
+    let (mut client, mut broker) = node.greeted("amqp091");
+    pass(&mut client, &mut broker, &amqp091::tx(1, 10), "select");
+    pass(&mut broker, &mut client, &amqp091::tx(1, 11), "select-ok");
+    pass(
+        &mut client,
+        &mut broker,
+        &Message::on(1, 10).published(),
+        "a message",
+    );
+    drop(client);
+    amqp091::Frame::read(&mut broker);
+    drop(broker);
+    node.sidecar.nth_line("connection closed", 1);
+    assert_eq!(lost(&node, "rollback"), 0);
+}
+
+#[test]
 fn a_message_behind_a_detach_has_a_record() {
     for protocol in ["amqp091", "amqp10"] {
         let node = Conversation::start(&[LIMIT, "--on-oversize=detach"]);

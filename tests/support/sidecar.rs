@@ -87,6 +87,11 @@ impl Sidecar {
         self.listeners[0]
     }
 
+    /// The id of its process.
+    pub fn id(&self) -> u32 {
+        self.child.id()
+    }
+
     /// The address of the admin port.
     pub fn admin(&self) -> SocketAddr {
         self.admin.expect("an admin port")

@@ -47,6 +47,7 @@ mod remote_clients;
 mod restarts;
 mod returned_jobs;
 mod small_devices;
+mod small_volume;
 mod soak;
 mod stop_a_client;
 mod syscalls;

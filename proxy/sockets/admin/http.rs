@@ -6,6 +6,8 @@
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::net::{IpAddr, Ipv6Addr};
+use std::pin::pin;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -22,6 +24,7 @@ use tokio::net::TcpListener;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
+use tokio_util::io::InspectWriter;
 use tracing::{debug, warn};
 
 use super::pieces::Pieces;
@@ -97,6 +100,8 @@ pub(super) async fn answer<F: Future<Output = Response<Body>>>(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     respond: impl Fn(Request<Incoming>) -> F,
 ) {
+    let written = AtomicUsize::new(0);
+    let stream = InspectWriter::new(stream, |bytes| _ = written.fetch_add(bytes.len(), Relaxed));
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(HEADER_TIMEOUT)
@@ -107,10 +112,14 @@ pub(super) async fn answer<F: Future<Output = Response<Body>>>(
             TokioIo::new(stream),
             service_fn(async |request| Ok::<_, Infallible>(respond(request).await)),
         );
-    match timeout(CONNECTION_TIMEOUT, connection).await {
-        Ok(Ok(())) => {}
-        Ok(Err(error)) => debug!(%error, "admin request failed"),
-        Err(_) => debug!("admin request timed out"),
+    let mut connection = pin!(connection);
+    loop {
+        match timeout(CONNECTION_TIMEOUT, &mut connection).await {
+            Ok(Ok(())) => return,
+            Ok(Err(error)) => return debug!(%error, "admin request failed"),
+            Err(_) if written.swap(0, Relaxed) >= MIN_PROGRESS => {}
+            Err(_) => return debug!("admin request timed out"),
+        }
     }
 }
 
@@ -173,8 +182,10 @@ pub(super) const MAX_SILENT: usize = 64;
 const MAX_UNSENT: u32 = 32 << 10;
 /// The time for receiving the request head.
 pub(super) const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
-/// The time from accepting the connection to the end of the answer.
+/// The time from accepting the connection to the end of the answer, or to the next [`MIN_PROGRESS`].
 pub(super) const CONNECTION_TIMEOUT: Duration = Duration::from_secs(10);
+/// A reader on a link of 100 kbit/s gets its whole answer.
+pub(super) const MIN_PROGRESS: usize = 100_000;
 /// The maximum size of a request head; hyper allows no smaller one.
 const MAX_REQUEST: usize = 8192;
 /// The pause after a failed accept.

@@ -4,7 +4,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio::net::TcpStream;
 use tokio::time::sleep;
 
-use super::http::{CONNECTION_TIMEOUT, HEADER_TIMEOUT, MAX_REQUESTS, MAX_SILENT};
+use super::http::{CONNECTION_TIMEOUT, HEADER_TIMEOUT, MAX_REQUESTS, MAX_SILENT, MIN_PROGRESS};
 use super::*;
 
 fn admin() -> AdminPort {
@@ -139,6 +139,23 @@ async fn an_incomplete_request_times_out() {
     // An error is acceptable as long as the connection ends.
     let _ = client.read_to_end(&mut answer).await;
     assert_eq!(start.elapsed().as_secs(), HEADER_TIMEOUT.as_secs());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_reader_gets_its_whole_answer() {
+    let (mut client, server) = duplex(4_096);
+    let large = async |_| found("text/plain", vec![0; 10 * MIN_PROGRESS]);
+    tokio::spawn(http::answer(server, large));
+    client
+        .write_all(b"GET / HTTP/1.1\r\nHost: a\r\n\r\n")
+        .await
+        .unwrap();
+
+    let mut piece = vec![0; MIN_PROGRESS / 5];
+    for _ in 0..50 {
+        client.read_exact(&mut piece).await.unwrap();
+        sleep(CONNECTION_TIMEOUT / 8).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]

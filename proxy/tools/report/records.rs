@@ -6,7 +6,7 @@ use std::cell::LazyCell;
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-use policy::{Identity, NotedNames, SelectorKind as Kind, fold_case};
+use policy::{Identity, NotedNames, SelectorKind as Kind, VerdictKind, fold_case};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -56,7 +56,7 @@ impl FoundRecords {
         Self {
             filter: filter.to_owned(),
             matches: found.len(),
-            records: found.into_iter().take(most).cloned().collect(),
+            records: first(&found, most).cloned().collect(),
             complete_since,
             shortened: shortened.collect(),
             gaps: list.coverage.gaps.clone(),
@@ -84,6 +84,21 @@ impl FoundRecords {
         }
         text + "."
     }
+}
+
+/// The first `most` records. Lost messages leave up to half of the places to refusals, because one refusal can
+/// cause thousands of them.
+pub(crate) fn first<'a>(
+    records: &[&'a Arc<Record>],
+    most: usize,
+) -> impl Iterator<Item = &'a Arc<Record>> {
+    let is_loss = |record: &Record| record.event.verdict == VerdictKind::Allowed;
+    let refusals = records.iter().filter(|it| !is_loss(it)).count();
+    let mut losses = 0..most - refusals.min(most / 2);
+    let chosen = records
+        .iter()
+        .filter(move |it| !is_loss(it) || losses.next().is_some());
+    chosen.take(most).copied()
 }
 
 /// The gaps that a view names, the latest first.

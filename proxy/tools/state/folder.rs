@@ -82,6 +82,13 @@ pub(super) enum StateError {
     NotRun(BlockingError),
 }
 
+impl StateError {
+    pub(super) fn is_disk_full(&self) -> bool {
+        let kinds = [ErrorKind::StorageFull, ErrorKind::QuotaExceeded];
+        matches!(self, Self::Write(error) if kinds.contains(&error.kind()))
+    }
+}
+
 impl StoredFile {
     pub(super) fn len(&self) -> u64 {
         self.stamp.as_ref().map_or(0, |stamp| stamp.length)

@@ -3,7 +3,7 @@
 //! A missing record must never pass for a message that was not refused. So the file ends with the line of a stop only
 //! while it has all records, and each start removes that line.
 
-use std::io::BufReader;
+use std::io::{self, BufReader, Write};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -171,7 +171,8 @@ impl Journal {
         });
         match appended {
             // After a broker's `chown -R`, only the folder can be written. And a new volume has no file yet.
-            Err(StateError::NotOpened(_)) => {
+            // On a small volume, a rewrite makes room.
+            Err(error) if matches!(error, StateError::NotOpened(_)) || error.is_disk_full() => {
                 return self.rewrite(folder, file, records, is_stop);
             }
             appended => appended?,
@@ -229,14 +230,43 @@ impl Journal {
         }
 
         let list = records.list();
-        folder.replace(file, |out| {
-            list.write(out)?;
-            stop_mark(is_stop).map_or(Ok(()), |mark| mark.write(out))
-        })?;
+        let write = |mut out: &mut dyn Write| {
+            list.write(&mut out)?;
+            stop_mark(is_stop).map_or(Ok(()), |mark| mark.write(&mut out))
+        };
+        match folder.replace(file, |out| write(out)) {
+            // A small volume has no room for a second file. A kill between these two steps leaves a gap, which is named.
+            Err(error) if error.is_disk_full() && len_of(write)? <= file.len() => {
+                folder.truncate(file, 0)?;
+                self.content = Content::Outdated;
+                folder.append(file, true, |out| write(out))?;
+            }
+            replaced => replaced?,
+        }
         records.mark_saved(&list.records);
         (self.content, self.behind_since, self.is_marked) = (Content::Current, None, false);
         Ok(())
     }
+}
+
+/// The bytes that a function writes.
+fn len_of(write: impl Fn(&mut dyn Write) -> io::Result<()>) -> io::Result<u64> {
+    struct Counter(u64);
+
+    impl Write for Counter {
+        fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+            self.0 += bytes.len() as u64;
+            Ok(bytes.len())
+        }
+
+        fn flush(&mut self) -> io::Result<()> {
+            Ok(())
+        }
+    }
+
+    let mut counter = Counter(0);
+    write(&mut counter)?;
+    Ok(counter.0)
 }
 
 fn stop_mark(is_stop: bool) -> Option<Mark> {

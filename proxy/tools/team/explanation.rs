@@ -19,20 +19,20 @@ pub(super) fn explain(record: &Record) -> Explanation {
             "Repeat the transaction without the refused message.",
         ),
         Cause::Detached => (
-            "This was within its limits, but its channel or link had been closed, usually after the refusal of an earlier message.",
-            "Let the client notice the close, open a new channel or link, and send it again.",
+            "sizegate dropped this without a look at its size, because its channel or link had been closed, usually after the refusal of an earlier message.",
+            "Let the client notice the close, open a new channel or link, and send it again if it is within your limits.",
         ),
         Cause::NotAccepted => (
             "sizegate forwarded this, but the broker did not accept it. It was sent settled, so the sender got no error.",
             "Send it unsettled, so that the client learns the broker's reason.",
         ),
         Cause::Backlog => (
-            "This was waiting for the client's rate when its connection ended, so no receiver got it.",
+            "This was waiting for the client's rate when its connection ended. No receiver got it, unless the client has sent it again.",
             "Let the client wait for its acknowledgements before it disconnects, or ask the operator for a higher rate.",
         ),
         Cause::Disconnected => (
-            "This arrived while the client's connection was ending, so no receiver got it.",
-            "Let the client send again what the broker has not acknowledged.",
+            "sizegate dropped this without a look at its size, because the client's connection was ending. No receiver got it, unless the client has sent it again.",
+            "Let the client send again what the broker has not acknowledged, if it is within your limits.",
         ),
     };
     let lost = record.message.lost_bytes.map(exact_size);

@@ -95,7 +95,8 @@ pub(super) fn limits_in_force(team: &Team, services: &Services) -> TeamLimits {
         .filter(|it| it.has_names())
     {
         let judged = sender.judged();
-        let member = Member::of_record(sender, &judged);
+        // A reload may have taken it out of the group that its record has.
+        let member = Member::new(judged.of(sender), team, policy);
         if team.has(&member) && seen.insert([&sender.vhost, &sender.user, &sender.client]) {
             collector.add_client(&member, &member.names, |_| true);
         }
@@ -155,7 +156,8 @@ impl Collector<'_> {
             None if team.group().is_some() => {
                 Vec::from_iter(of_group.iter().take(MAX_RULES).map(|it| Some(&**it)))
             }
-            user => vec![user],
+            // A rule for `user:*` applies to each client that logs in.
+            user => vec![user.or(Some(ANY_USER))],
         };
         let group_vhost = team
             .group()
@@ -200,10 +202,8 @@ impl Collector<'_> {
         };
 
         if let Some(rule) = policy.denying_rule(names) {
-            add(Restriction::Denied, is_dry_run, rule);
-            if !is_dry_run {
-                return;
-            }
+            // A dry run denies too.
+            return add(Restriction::Denied, false, rule);
         }
 
         let limits = policy.limits(names);
@@ -247,7 +247,7 @@ impl Collector<'_> {
     fn add_message(&mut self, member: &Member<'_>, note: &Note, limit: &Limit) {
         let policy = self.policy;
         let names = note.names_with(note.identity());
-        let is_denied = policy.mode() == Mode::Enforce && policy.denying_rule(&names).is_some();
+        let is_denied = policy.denying_rule(&names).is_some();
         let Some(restriction) = size_restriction(note.direction, limit).filter(|_| !is_denied)
         else {
             return;
@@ -289,7 +289,7 @@ impl Collector<'_> {
             .selectors()
             .iter()
             .any(|it| it.kind() == SelectorKind::Client);
-        match (who.user, who.client) {
+        match (who.user.filter(|name| *name != ANY_USER), who.client) {
             (Some(user), Some(id)) if selects_clients => {
                 concerned.names.insert(format!("{user} ({id})"))
             }
@@ -314,3 +314,4 @@ fn is_trial(limits: &Limits, limit: &Limit) -> bool {
 
 /// The most rules that get stand-ins, and the most users of a group.
 const MAX_RULES: usize = 100;
+const ANY_USER: &str = "*";

@@ -93,7 +93,7 @@ fn refusal_list(refusals: &TeamRecords) -> Html {
                 "Some may be missing in the gap from " (time(gap.from)) " to " (time(gap.until))
                 ", because " (gap.cause.explanation()) ". "
             }
-            @if matches > MAX_SHOWN { "This page shows the first " (MAX_SHOWN) ", so search for the others. " }
+            @if matches > MAX_SHOWN { "This page shows " (MAX_SHOWN) " of them, so search for the others. " }
             a href=(json) { "Get them as JSON" } "."
         }
         @if matches == 0 {
@@ -170,10 +170,7 @@ fn limit_list(limits: &TeamLimits) -> Html {
 
 fn limit(applied: &Applied, concerned: &Concerned) -> Html {
     let effect = match (&applied.restriction, applied.is_trial) {
-        (Restriction::Denied, false) => {
-            "The operator keeps these clients out, so their login fails."
-        }
-        (Restriction::Denied, true) => "This is a trial. These clients can still log in.",
+        (Restriction::Denied, _) => "The operator keeps these clients out, so their login fails.",
         (_, true) => {
             "This is a trial. sizegate does not enforce it yet, and only notes what exceeds it."
         }

@@ -11,7 +11,7 @@ use serde_json::json;
 use super::members::{Member, Team};
 use crate::services::Services;
 use crate::services::telemetry::records::{Account, Coverage, Gap, Record, Timestamp};
-use crate::tools::report::records::compare;
+use crate::tools::report::records::{compare, first};
 use crate::tools::report::wanted::{Match, Wanted};
 use crate::tools::shared::text::json_text;
 
@@ -22,7 +22,7 @@ pub(super) struct TeamRecords {
     pub(super) filter: String,
     /// Exact matches first, and otherwise the newest first.
     pub(super) numbers: Vec<u64>,
-    /// The first [`MAX_SHOWN`] of these records.
+    /// The [`first`] [`MAX_SHOWN`] of these records.
     pub(super) first: Vec<Record>,
     /// Whether the team has any record, also beside the search.
     pub(super) has_any: bool,
@@ -48,10 +48,11 @@ impl TeamRecords {
         }
         found.sort_by_key(|(quality, _)| Reverse(*quality));
 
-        let first = found.iter().take(MAX_SHOWN).map(|(_, it)| shown(&team, it));
+        let found = Vec::from_iter(found.into_iter().map(|(_, record)| record));
+        let first = first(&found, MAX_SHOWN).map(|it| shown(&team, it));
         Self {
             filter: filter.to_owned(),
-            numbers: Vec::from_iter(found.iter().map(|(_, record)| record.number)),
+            numbers: Vec::from_iter(found.iter().map(|record| record.number)),
             first: first.collect(),
             has_any: !accounts.is_empty(),
             complete_since: complete_since(&list.coverage, &accounts),

@@ -272,6 +272,51 @@ async fn the_limits_name_each_size_rate_trial_and_denial_of_the_team_and_nothing
 }
 
 #[tokio::test]
+async fn the_limits_have_no_rule_that_does_not_apply() {
+    let site = TestSite::new("--dry-run\n--deny vhost:shop,user:bob");
+    let page = limits(&site, "vhost:shop").await;
+    assert!(
+        page.contains("so their login fails. Applies to bob") && !page.contains("Trial Denied"),
+        "{page}"
+    );
+
+    let site = TestSite::new("--max-message-size 1Mi\n--limit user:*=1Ki");
+    let page = limits(&site, "vhost:shop").await;
+    assert!(
+        page.contains("1,024 bytes") && !page.contains("1,048,576"),
+        "{page}"
+    );
+
+    let site = site_with([json!({"user": "bob", "group": "*/shop"})]);
+    site.node
+        .reload("--group */shop=alice\n--group */billing=bob\n--limit group:*/billing=7Mi");
+    assert_eq!(listed(&site, "group:*%2Fshop", "", "user").await, "bob");
+    let page = limits(&site, "group:*%2Fshop").await;
+    assert!(page.contains("alice") && !page.contains("bob"), "{page}");
+}
+
+#[tokio::test]
+async fn the_messages_that_a_refusal_has_cost_do_not_hide_it() {
+    let lost = (0..200).map(|at| json!({"user": "a", "address": format!("key-{at}"), "verdict": "allowed", "reason": "detached"}));
+    let site = site_with(
+        [json!({"user": "a", "address": "cause"})]
+            .into_iter()
+            .chain(lost),
+    );
+    let (_, page) = get(&site, "/for/user:a/").await;
+    assert!(
+        page.contains("cause</bdi>")
+            && page.contains("key-199")
+            && !page.contains("This was within")
+    );
+    let newest = site.report().records.unwrap().records;
+    assert_eq!(
+        newest.last().unwrap().message.address.as_deref(),
+        Some("cause")
+    );
+}
+
+#[tokio::test]
 async fn a_search_says_when_it_has_no_exact_match_and_refuses_a_long_filter() {
     let long = "x".repeat(300);
     let kept = crate::services::names::bounded(&long);

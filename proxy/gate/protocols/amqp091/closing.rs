@@ -8,7 +8,7 @@ use super::connection::Connection;
 use super::incoming::write_address;
 use super::texts::{PRECONDITION_FAILED, close};
 use super::{DROPPED, Halt};
-use crate::contract::{Ceiling, Direction, Recorder, Side};
+use crate::contract::{Ceiling, Direction, Ending, Reason, Recorder, Side};
 use crate::quirks::libraries::NackHandling;
 use crate::walk::arrived;
 
@@ -146,12 +146,15 @@ impl Connection {
     /// Reports the uncommitted messages at the end of the connection, if sizegate has closed it or their channel.
     pub(super) fn report_uncommitted(&mut self, recorder: &mut Recorder<'_>) {
         recorder.rolled_back(std::mem::take(&mut self.uncommitted).into());
-        let is_ours = self.close.ending().is_some();
-        for state in self.channels.states_mut() {
-            if is_ours || state.discards(Side::Client) {
-                recorder.rolled_back(state.roll_back());
-            }
-        }
+        recorder.rolled_back(self.roll_back(self.close.ending()));
+    }
+
+    /// Forgets and counts the uncommitted messages whose loss is due to sizegate. A peer that leaves loses its own.
+    pub(super) fn roll_back(&mut self, ending: Option<Ending>) -> u64 {
+        let is_ours = ending.is_some_and(|it| !matches!(it.reason, Reason::Closed | Reason::Reset));
+        let states = self.channels.states_mut();
+        let lost = states.filter(|state| is_ours || state.discards(Side::Client));
+        lost.map(|state| state.roll_back()).sum()
     }
 
     /// Counts a dropped publish if sizegate has closed its channel. A client that never reads does not learn of that

@@ -2,7 +2,7 @@
 
 use parsers::amqp091::Malformed;
 
-use super::channel::{ChannelMode, ChannelState, Consumers};
+use super::channel::{ChannelMode, Consumers};
 use super::channels::Channels;
 use super::connection::{Close, Connection, Layer, PendingClose};
 use super::stopping::HeldClose;
@@ -210,7 +210,7 @@ impl Connection {
 
             let ends_worker = ending.reason == Reason::Drain && self.guard.job_supply.is_withheld();
             if ends_worker && self.stop_all_consumers() {
-                let channels = self.take_channels();
+                let channels = self.take_channels(ending);
                 self.close = Close::Held(Box::new(HeldClose { frame, channels }));
             } else {
                 self.sides.broker.stream.to_send.extend(frame);
@@ -228,12 +228,12 @@ impl Connection {
     fn set_ending(&mut self, ending: Ending) {
         self.close = Close::Ended(ending);
         if !self.is_half_closed() {
-            self.take_channels();
+            self.take_channels(ending);
         }
     }
 
     /// Removes all channels, so their contents are dropped. Only those that were not refused are a loss.
-    fn take_channels(&mut self) -> Channels {
+    fn take_channels(&mut self, ending: Ending) -> Channels {
         for side in SIDES {
             self.refused_contents(side);
         }
@@ -241,11 +241,7 @@ impl Connection {
             .channels
             .states()
             .any(|state| matches!(state.mode, ChannelMode::Confirm(_)));
-        let uncommitted: u64 = self
-            .channels
-            .states_mut()
-            .map(ChannelState::roll_back)
-            .sum();
+        let uncommitted = self.roll_back(Some(ending));
         self.uncommitted = self
             .uncommitted
             .saturating_add(uncommitted.try_into().unwrap_or(u32::MAX));

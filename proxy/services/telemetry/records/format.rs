@@ -191,7 +191,7 @@ impl Event {
         (event, message)
     }
 
-    /// The event of a message that was within its limits.
+    /// The event of a message that was lost, but not refused.
     pub(crate) fn of_loss(direction: Direction, reason: Cause) -> Self {
         Self {
             direction,
