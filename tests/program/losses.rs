@@ -72,12 +72,19 @@ fn the_other_messages_of_a_transaction_are_counted() {
 fn a_client_that_dies_in_its_transaction_has_no_record() {
     let node = Conversation::start(&[LIMIT]);
     let (mut client, mut broker) = node.greeted("amqp091");
-    pass(&mut client, &mut broker, &amqp091::tx(1, 10), "select");
-    pass(&mut broker, &mut client, &amqp091::tx(1, 11), "select-ok");
+    pass(&mut client, &mut broker, &amqp091::channel_open(2), "open");
+    pass(
+        &mut broker,
+        &mut client,
+        &amqp091::channel_open_ok(2),
+        "open-ok",
+    );
+    pass(&mut client, &mut broker, &amqp091::tx(2, 10), "select");
+    pass(&mut broker, &mut client, &amqp091::tx(2, 11), "select-ok");
     pass(
         &mut client,
         &mut broker,
-        &Message::on(1, 10).published(),
+        &Message::on(2, 10).published(),
         "a message",
     );
     drop(client);
