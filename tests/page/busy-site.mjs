@@ -50,14 +50,14 @@ export function busySite() {
     broker_reachable: true, broker_checked: true, shutting_down: false, limits_revision: "1",
     dry_run: false, enforcement: "enforced", advertises_limits: true, has_users: true, has_vhosts: true,
     now: { sent: { bytes_per_second: MI, messages_per_second: 251 }, received: { bytes_per_second: 2 * KI, messages_per_second: 3 } },
-    busiest_now: { sent: { messages: { index: 31, percent: 2 }, bytes: { index: 30, percent: 23 } }, received: {} },
+    busiest_now: { sent: { messages: { index: 31, percent: 2, rivals: 0 }, bytes: { index: 30, percent: 23, rivals: 0 } }, received: {} },
     sent: totals(MI, DEFAULT, 46),
     received: totals(0, IDLE.rule, 0),
     timeline: { hour: times(60, at => slot(59 - at, 60)), day: times(72, at => slot(71 - at, 1200)) },
     by_user: users,
     by_client: clients,
-    counted_clients: clients.length,
-    unnoted_clients: 0,
+    unlisted_users: 0,
+    unlisted_clients: 0,
     by_address: users.map(({ name, vhosts, sent: { largest, limit, limit_percent, rule, hour } }) => ({
       address: `${name}/data`, users: [name], senders: [], vhosts, largest, largest_age_seconds: 7200, limit, limit_percent, rule, over_limit: hour.refused,
       messages: hour.messages, bytes: hour.bytes,
@@ -192,7 +192,7 @@ function slot(slotsAgo, length) {
   }).sort((one, other) => other.bytes - one.bytes);
   const sent = clients.reduce((sum, busy) => sum + busy.bytes, 0);
   const none = { messages: 0, bytes: 0 };
-  const idle = { clients: [], users: [], forwarded: none, unattributed: none, unattributed_to_users: none };
+  const idle = { clients: [], users: [], forwarded: none };
   const refused = slotsAgo === 3 ? 45 : 0;
   return {
     began_at: beganAt,

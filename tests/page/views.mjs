@@ -62,7 +62,7 @@ pageTest("traffic, refusals and problems have tabs", async (visit, page) => {
   await page.selectOption("#span", "day");
   await visit.has("tr", "camera 50.3 GiB 86,400 610 KiB/s 1 3");
   await page.click(".choices >> text=Clients");
-  await visit.has("main", "This table is full", "sensor › sensor-0800");
+  await visit.has("main", "Some clients that have left no longer have a row", "sensor › sensor-0800");
   await page.click(".choices >> text=Addresses");
   await visit.has("tr", "orders/data ≈ 340 MiB ≈ 43,000 1.5 MiB (2 h ago) 150 % of 1 MiB 45 --max-message-size orders shop");
   await page.click(".choices >> text=Largest messages");
@@ -134,11 +134,11 @@ pageTest("a block, an ended dry run and an incomplete figure are each called by 
   report.blocked_reason = "<b>low on disk";
   report.denied.sent.hour.messages = 1;
   report.by_user[2].sent.denied.hour.messages = 0;
-  senders.unattributed = { messages: 1, bytes: senders.forwarded.bytes / 4 };
+  for (const client of senders.clients) Object.assign(client, { is_lower_bound: true });
   Object.assign(report.by_client[40], { logins: 900, is_lower_bound: { hour: true, day: true } });
   await visit.open();
   await visit.has("#state", "345 the broker blocks publishers: <b>low on disk", "Refused in the last hour 1 of");
-  await visit.has("#slot", "Users search 3 MiB/s", "search › reindex ≥ 3 MiB/s", "25 % unattributed");
+  await visit.has("#slot", "Users search 3 MiB/s", "search › reindex ≥ 3 MiB/s");
   assert.deepEqual(await visit.column("Busiest users", "Refused"), ["0", "0", "0", "0", "1"]);
 
   await visit.go("/traffic?by=clients");

@@ -345,7 +345,7 @@ fn the_commands_know_denied_clients() {
     };
     assert_eq!(code, Some(2), "{plan}");
     assert!(has_line(&plan, &["idle", "127.0.0.1", "--deny"]), "{plan}");
-    assert!(plan.contains("not known by name"), "{plan}");
+    assert!(!plan.contains("Unsure"), "{plan}");
     assert!(has_line(&plan, &["user:u", "new: no limit"]), "{plan}");
     assert!(
         plan.contains("NOTHING SEEN\nRULE\n--deny client:typo"),

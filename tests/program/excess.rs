@@ -359,10 +359,10 @@ fn plan_names_the_clients_that_have_exceeded_a_new_rate() {
             "--rate client:sens*=1k/1h",
             "1k/1h is exceeded by sensor1 (4",
         ),
-        ("--rate client:sens*=50msg/s", "50msg/s may delay"),
+        ("--rate client:sens*=50msg/s", "would still pass"),
         (
             "--rate client:*=1000msg/s\n--on-excess refuse",
-            "may refuse",
+            "would still pass",
         ),
     ] {
         fs::write(folder.path().join("new"), limits).unwrap();
@@ -371,7 +371,11 @@ fn plan_names_the_clients_that_have_exceeded_a_new_rate() {
             &["plan", "new", &node.sidecar.listen().to_string()],
         );
         let text = String::from_utf8_lossy(&output.stdout);
-        assert_eq!(output.status.code(), Some(2), "{text}");
+        assert_eq!(
+            output.status.success(),
+            expected.ends_with("pass"),
+            "{text}"
+        );
         assert!(
             text.contains(expected) && !text.contains("sensor2"),
             "{text}"

@@ -33,6 +33,8 @@ mod explain;
 mod failover;
 #[cfg(target_os = "linux")]
 mod faults;
+#[cfg(target_os = "linux")]
+mod fleet;
 mod hints;
 #[cfg(target_os = "linux")]
 mod journal;

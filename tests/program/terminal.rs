@@ -186,11 +186,16 @@ fn a_filter_works_with_once_and_with_a_snapshot_but_not_with_json() {
             "{text}"
         );
     }
-    assert_eq!(
-        run(&["top", "--json", "--filter", "x", &listen])
-            .status
-            .code(),
-        Some(64)
+}
+
+#[test]
+fn a_filter_in_the_terminal_finds_a_client_that_is_not_among_the_heaviest() {
+    let (site, _listener) = crate::fleet::site();
+    let mut terminal = Terminal::open(&[&site.sidecar.listen().to_string()], "");
+    terminal.expect("5", "the heaviest of 601 clients");
+    terminal.expect(
+        "/client:dev-000\n",
+        "Total of these rows: 200 sent in 1 message",
     );
 }
 

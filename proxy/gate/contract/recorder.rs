@@ -166,7 +166,7 @@ impl<'a> Recorder<'a> {
         self.observer.over_limit(refusal, hints);
     }
 
-    /// A message beyond a rate is not oversized. So it counts as allowed if a dry run forwards it, and otherwise not at all.
+    /// A message beyond a rate is not oversized. So it counts as allowed if a dry run forwards it, and otherwise only by the observer.
     fn over_rate(&mut self, limits: Option<&Limits>, size: u64, refusal: Refusal, hints: Hints) {
         self.meter.reports += 1;
         if let Some(limits) = limits.filter(|_| refusal.verdict == VerdictKind::WouldDeny) {

@@ -218,8 +218,7 @@ impl ConnectionRecord {
         }
 
         let traffic = &self.services.traffic;
-        traffic.add(&mut self.traffic, meter, fields);
-        if let Some(sample) = traffic.add_samples(&mut self.traffic, fields) {
+        if let Some(sample) = traffic.add(&mut self.traffic, meter, fields) {
             self.broker.largest_sent.add(sample, self.carried);
         }
         if meter.own.iter().fold(0, |any, change| any | change) != 0 {
@@ -606,6 +605,10 @@ impl Observer for ConnectionRecord {
 
     fn over_limit(&mut self, refusal: Refusal, hints: Hints) {
         if refusal.reason != RefusalReason::Size {
+            if refusal.verdict == VerdictKind::Denied {
+                let traffic = &self.services.traffic;
+                traffic.add_over_rate(&mut self.traffic, refusal.size);
+            }
             if let Some(rates) = &mut self.refusing_rates
                 && hints.is_part_of_work
                 && refusal.verdict == VerdictKind::Denied

@@ -121,6 +121,7 @@ impl ProtocolMetrics {
                 counts: sizes.counts(),
                 bytes: sizes.sum(),
                 refused: denied.get() + would_deny.get(),
+                over_rate: 0,
             }
         })
     }

@@ -91,7 +91,6 @@ impl Fleet {
                 .observe(connection, &judged(&self.limits, topic, size));
         }
         self.traffic.add(connection, &meter, || fields(user, id));
-        self.traffic.add_samples(connection, || fields(user, id));
     }
 
     fn run(&mut self, seconds: u64, names: Names) -> Work {
@@ -132,8 +131,7 @@ fn fields<'a>(user: &'a str, id: &'a str) -> ConnectionFields<'a> {
     fields
 }
 
-/// A search of the table of clients takes 40 KiB, so the bytes show how often that happens. With varying sizes, the
-/// n-th message of a device is its largest with a chance of one in n, and each of those has to be a sample.
+/// With varying sizes, the n-th message of a device is its largest with a chance of one in n, and each of those has to be a sample.
 #[test]
 fn few_messages_of_a_fleet_take_an_allocation() {
     for (devices, names, most_percent) in [
@@ -198,7 +196,7 @@ fn a_few_kilobytes_keep_their_address_among_many_tiny_messages() {
 }
 
 #[test]
-fn a_full_table_lists_a_flood_within_its_first_second_and_an_upload_at_once() {
+fn a_view_lists_a_flood_within_its_first_second_and_an_upload_at_once() {
     let mut fleet = Fleet::new(2_000, Names::Own);
     fleet.run(20, Names::Own);
 
@@ -211,4 +209,63 @@ fn a_full_table_lists_a_flood_within_its_first_second_and_an_upload_at_once() {
     assert_eq!(fleet.largest_of("flooder"), Some(100));
     let users = Vec::from_iter(fleet.traffic.users().into_iter().map(|it| it.name));
     assert!(users.contains(&"debug".into()) && users.contains(&"backup".into()));
+}
+
+#[test]
+fn a_connected_client_takes_less_than_one_and_a_half_kib() {
+    let mut fleet = Fleet::new(1_000, Names::Shared);
+    fleet.devices.reserve(10_000);
+    fleet.run(1, Names::Shared);
+    let allocated = allocation_counter::measure(|| {
+        for number in 0..10_000 {
+            fleet.connect("user0", &format!("sensor-{number:05}"), "site/0");
+        }
+        fleet.run(12, Names::Shared);
+    });
+    assert!(allocated.bytes_current / 10_000 < 1_536, "{allocated:?}");
+}
+
+#[test]
+fn departed_clients_take_a_fixed_memory_and_the_heaviest_keep_their_figures() {
+    let mut fleet = Fleet::new(0, Names::Own);
+    let mut visit = |id: &str, size, messages| {
+        let device = fleet.connect(id, id, "t");
+        (0..messages).for_each(|_| fleet.send(device, size));
+        fleet.devices.clear();
+    };
+    visit("large", 90_000, 1);
+    visit("chatty", 1, 50);
+    visit("heavy", 900, 3);
+    let allocated = allocation_counter::measure(|| {
+        for number in 0..20_000 {
+            visit(&format!("script-{number}"), 1_000, 1);
+            if number % 700 == 0 {
+                visit("loop", 0, 0);
+                visit("loop", 0, 0);
+                visit("loop", 0, 0);
+            }
+        }
+    });
+    assert!(allocated.bytes_current < 4 << 20, "{allocated:?}");
+
+    let rows = fleet.traffic.clients_with_largest();
+    for (id, messages, logins) in [
+        ("large", 1, 1),
+        ("chatty", 50, 1),
+        ("heavy", 3, 1),
+        ("loop", 0, 87),
+    ] {
+        let row = rows
+            .iter()
+            .find(|it| it.sums.client.client.as_deref() == Some(id));
+        let row = row.expect(id);
+        let figures = (
+            row.sums.figures.sent.day.messages(),
+            row.recent.logins.unwrap().logins,
+        );
+        assert_eq!(
+            (figures, row.recent.is_partial.day),
+            ((messages, logins), false)
+        );
+    }
 }

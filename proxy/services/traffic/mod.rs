@@ -1,4 +1,4 @@
-//! Who sends what: facts for `sizegate top` and the live page, in a fixed amount of memory.
+//! Who sends what: facts for `sizegate top` and the live page.
 //!
 //! This is the one observer between a message and the `tools`. The relay feeds it from `relay/record`, and no
 //! verdict depends on it.
@@ -9,17 +9,15 @@
 //! | table | keeps | for |
 //! | --- | --- | --- |
 //! | `figures/totals` | the counts of all messages | the view of sizes, and what another default would refuse |
-//! | `senders/clients` | the clients with the most bytes or messages | the view of clients |
-//! | `senders/users` | the users with the largest messages, and those with the most bytes or messages | the view of users |
+//! | `senders` | each connected client and user, and the heaviest departed ones | the views of clients and users |
 //! | `sizes/classes` | the largest size for each user and address | the view of addresses, and `sizegate suggest` |
 //! | `addresses` | an estimate of the messages and bytes of the busiest addresses | the view of addresses |
 //! | `sizes/messages` | the latest refusals, and the largest messages of a day | the lists of single messages |
 //! | `timeline` | the totals and the busiest names of each slot | the view of the timeline |
-//! | `senders/logins` | all connected clients and users, and the departed ones with the most logins | the views of clients and users |
 //! | `problems/loops` | the client ids and IP addresses with brief connections | the problems about login loops |
 //! | `problems` | events that are not messages | the view of problems |
 //!
-//! Together, the tables take at most 9 MiB.
+//! The rows of connected clients count towards their connections. All other tables have a fixed size.
 
 mod addresses;
 mod figures;
@@ -47,7 +45,7 @@ pub(crate) use addresses::AddressLoad;
 pub(crate) use figures::Latest;
 pub(crate) use figures::histogram::SizeHistogram;
 pub(crate) use figures::history::Sums;
-pub(crate) use figures::{Count, Figures, Loads, join_figures};
+pub(crate) use figures::{Count, Figures, Loads, is_zero, join_figures};
 pub(crate) use intake::note::{COPY_FACTOR, ClientRoute, Note};
 pub(crate) use intake::sampler::{MAX_UNSAMPLED, RULE_PERIOD};
 pub(crate) use policy::{ByDirection, Load};
@@ -56,12 +54,12 @@ pub(crate) use problems::loops::MAX_SHARERS;
 pub(crate) use problems::{
     MAX_COUNTED, MAX_LINKED, MAX_OF_KIND, Outdated, ProblemReport, Recency, client_hash,
 };
-pub(crate) use senders::clients::ClientSums;
-pub(crate) use senders::clients::{ClientRow, MOST_CLIENTS};
-pub(crate) use senders::logins::{LoginFigures, Returning};
+pub(crate) use senders::copies::{ClientRow, ClientSums, LoginFigures, Omitted, Recent, UserSums};
+pub(crate) use senders::listing::{
+    Finding, FurtherMatches, Listed, MAX_LISTED, RowNames, RowQuery, RowSearch,
+};
 pub(crate) use senders::peaks::{Peak, Peaks, Sighting};
-pub(crate) use senders::row_history::{Busiest, Recent};
-pub(crate) use senders::users::{MAX_USERS, UserSums};
+pub(crate) use senders::row_history::Busiest;
 pub(crate) use sizes::class::{SizeClass, is_sampled};
 pub(crate) use sizes::classes::{
     MIN_SUGGESTED, sender_hash, smallest_similar, unite, with_room, with_room_below_floor,
@@ -69,7 +67,7 @@ pub(crate) use sizes::classes::{
 pub(crate) use sizes::earlier::{EarlierStarts, EarlierTables};
 pub(crate) use sizes::messages::{MOST_MESSAGES, NotedMessage};
 pub(crate) use sizes::rule_sizes::{DatedSize, MARKED, RuleSizes};
-pub(crate) use timeline::{Party, Slot, TimelineCopy};
+pub(crate) use timeline::{Busy, Party, Slot, TimelineCopy};
 
 use addresses::{AddressLoads, AddressSampler};
 use figures::SharedLoads;
@@ -80,16 +78,13 @@ use intake::note::SampledMessage;
 use intake::sampler::{Sampler, SharedSampling};
 use problems::ProblemList;
 use problems::loops::{Departure, LoopDetector};
-use senders::clients::{KnownCounters, ListedClients, RowState};
-use senders::logins::{AcceptedLogin, LoginTables, OpenConnection};
-use senders::user_counters::UserCounters;
-use senders::users::ListedUsers;
+use senders::counters::Tally;
+use senders::{Presence, Senders};
 use sizes::classes::SizeClasses;
-use sizes::earlier;
 use sizes::messages::{NotedMessages, Refusals};
 use sizes::replay::{self, Reassignment};
 use timeline::clock::WallClock;
-use timeline::{Rankings, Timeline, TotalsReading, Visit};
+use timeline::{Timeline, TotalsReading};
 
 use crate::services::lock::lock;
 use crate::services::names::ConnectionFields;
@@ -100,12 +95,12 @@ pub(crate) struct Traffic {
     totals: Mutex<Totals>,
     /// The refused messages since the start.
     denied: SharedLoads,
-    logins: Mutex<LoginTables>,
+    /// Those of them that a rate has refused. The metrics of sizes lack these.
+    over_rate: SizeHistogram,
     loops: Mutex<LoopDetector>,
-    /// It is locked before the clients and the users, so that a report sees all three in the same slot.
+    /// It is locked before the senders, so that a report sees both in the same slot.
     timeline: Mutex<Timeline>,
-    clients: ListedClients,
-    users: Mutex<ListedUsers>,
+    senders: Arc<Senders>,
     classes: Mutex<SizeClasses>,
     addresses: AddressLoads,
     /// The classes of the messages that clients receive.
@@ -123,7 +118,7 @@ pub(crate) struct Traffic {
     second: AtomicU64,
     second_began: Mutex<Instant>,
     reloads: AtomicU32,
-    earlier: OnceLock<earlier::Earlier>,
+    earlier: OnceLock<EarlierStarts>,
 }
 
 /// What only a running sizegate knows about all clients.
@@ -131,20 +126,16 @@ pub(crate) struct Traffic {
 pub(crate) struct LiveFigures {
     /// The messages that were really refused, and not forwarded by a dry run.
     pub(crate) denied: Figures<Load>,
-    pub(crate) returning_users: Vec<Returning>,
-    pub(crate) returning_clients: Vec<Returning>,
     pub(crate) addresses: Option<Vec<AddressLoad>>,
 }
 
 /// What a connection keeps from one turn to the next.
 #[derive(Debug, Default)]
 pub(crate) struct ConnectionTraffic {
-    counters: KnownCounters,
-    user: UserCounters,
     /// None until the broker has accepted it.
-    open: Option<OpenConnection>,
-    /// None while its client has always had a row.
-    visit: Option<Box<Visit>>,
+    presence: Option<Presence>,
+    /// The refusals of the current turn, and all messages until it has a presence.
+    tally: Tally,
     sampler: Sampler,
     addresses: AddressSampler,
     /// The samples of the current turn.
@@ -170,17 +161,13 @@ impl ConnectionTraffic {
         self.upstream = Some(Arc::clone(upstream));
     }
 
-    /// The refused messages of the current turn. Each of them is a sample.
-    fn denied(&self) -> Loads {
-        let mut denied = Loads::default();
-        for sample in &self.samples {
-            if sample.verdict == VerdictKind::Denied {
-                let load = denied.of_mut(sample.direction);
-                load.messages += 1;
-                load.bytes = plausible(load.bytes.saturating_add(sample.size));
-            }
+    #[cold]
+    fn add_to_tally(&mut self, meter: &Meter) {
+        self.tally.add_turn(meter);
+        if let Some(presence) = &self.presence {
+            // Taking the tally also frees it, so that an idle connection keeps no memory.
+            presence.add_tally(&std::mem::take(&mut self.tally));
         }
-        denied
     }
 
     fn route(&self) -> Option<ClientRoute> {
@@ -203,11 +190,10 @@ impl Traffic {
         Self {
             totals: Mutex::default(),
             denied: SharedLoads::default(),
-            logins: Mutex::default(),
+            over_rate: SizeHistogram::default(),
             loops: Mutex::default(),
             timeline: Mutex::default(),
-            clients: ListedClients::default(),
-            users: Mutex::default(),
+            senders: Arc::default(),
             classes: Mutex::default(),
             addresses: AddressLoads::default(),
             deliveries: Mutex::default(),
@@ -233,14 +219,10 @@ impl Traffic {
         limits: &Limits,
         advertised: Option<u64>,
     ) {
-        let login = AcceptedLogin {
-            fields,
-            // AMQP 1.0 advertises a limit later, for each link.
-            can_be_told: advertised.is_some() || limits.syntax() == AddressSyntax::Node,
-            minute: self.clients.minute(),
-            note: &|| Note::of_sender(fields, limits, ""),
-        };
-        connection.open = Some(lock(&self.logins).add(&login));
+        // AMQP 1.0 advertises a limit later, for each link.
+        let can_be_told = advertised.is_some() || limits.syntax() == AddressSyntax::Node;
+        let note = || Arc::new(Note::of_sender(fields, limits, ""));
+        connection.presence = Some(self.senders.log_in(fields, can_be_told, note));
         self.addresses
             .log_in(&mut connection.addresses, fields.identity.vhost);
     }
@@ -293,49 +275,56 @@ impl Traffic {
         Direction::ALL.map(|direction| sampler.threshold(direction, &self.sampling))
     }
 
-    /// Adds the messages of a turn.
+    /// Adds the messages of a turn. Returns the largest of its samples that was forwarded to the broker.
     #[inline]
     pub(crate) fn add<'a>(
         &self,
         connection: &mut ConnectionTraffic,
         meter: &Meter,
         fields: impl FnOnce() -> ConnectionFields<'a>,
-    ) {
+    ) -> Option<Arc<Note>> {
         let fields = LazyCell::new(fields);
-        // A message is judged by its head but counted with its last byte, and its sample needs a row before that.
-        let has_samples =
-            !(connection.samples.is_empty() && connection.early.is_empty()) && fields.is_accepted;
-        let has_messages = meter.messages.as_flattened().iter().any(|&count| count > 0);
-
-        if has_messages || has_samples {
-            let row = self.clients.add(connection, meter, || *fields);
-            let may_need_row = connection.user.add(meter);
-            connection.addresses.lottery.end_turn(meter);
-            if !connection.samples.is_empty() {
-                self.add_denied(connection);
-            }
-            if row == RowState::Found {
-                // A new row may lack the earlier messages of this connection, so it needs a sample.
-                connection.sampler.begin_anew(&self.sampling);
-            } else if may_need_row {
-                connection.sampler.take_next();
-            }
-        }
-
         if !connection.early.is_empty() && fields.is_accepted {
             self.add_early(connection, &fields);
         }
+        // The samples come first, because they tell the refused bytes.
+        let largest = match connection.samples.is_empty() {
+            true => None,
+            false => self.add_samples(connection, &fields),
+        };
+
+        let [[sent, sent_over @ ..], [received, received_over @ ..]] = meter.messages;
+        let is_plain = [sent_over, received_over] == [[0; 2]; 2] && connection.tally.is_empty();
+        if sent | received != 0 || !is_plain {
+            connection.addresses.lottery.end_turn(meter);
+            match &connection.presence {
+                Some(presence) if is_plain => presence.add(meter),
+                _ => connection.add_to_tally(meter),
+            }
+        }
+
         if connection.addresses.has_newcomers() {
             self.addresses
                 .admit(&mut connection.addresses, &fields, connection.reloads);
         }
+        largest
     }
 
-    #[cold]
-    fn add_denied(&self, connection: &mut ConnectionTraffic) {
-        let denied = connection.denied();
-        self.denied.add(denied);
-        connection.user.0.get_or_insert_default().denied.add(denied);
+    /// Counts a message that a rate has refused. Its row gets it with the turn.
+    pub(crate) fn add_over_rate(&self, connection: &mut ConnectionTraffic, size: u64) {
+        self.over_rate.add_one(size);
+        self.add_denied(Direction::ToBroker, size);
+        connection.tally.add_over_rate(size);
+    }
+
+    /// Counts a refused message for all clients, and returns its load.
+    fn add_denied(&self, direction: Direction, size: u64) -> Load {
+        let load = Load {
+            messages: 1,
+            bytes: plausible(size),
+        };
+        self.denied.add(direction, load);
+        load
     }
 
     fn add_oversized(&self, message: NotedMessage, verdict: VerdictKind) {
@@ -372,26 +361,17 @@ impl Traffic {
         let lasted = now.saturating_duration_since(began);
 
         let clock = *lock(&self.clock);
-        let minute = clock.minute(uptime);
         let all = self.reading(sums());
-        self.clients.end_second(lasted, minute);
-        lock(&self.users).end_second(lasted, minute);
-        lock(&self.timeline).end_second(uptime, clock, all, |period| {
-            Rankings::new(
-                &self.clients.end_slot(period),
-                lock(&self.users).end_slot(period),
-            )
-        });
+        self.senders.end_second(lasted);
+        lock(&self.timeline).end_second(uptime, clock, all, |period| self.senders.end_slot(period));
 
         for period in Period::ALL {
             if period.number(uptime) == period.number(earlier) {
                 continue;
             }
-            self.clients.begin(period);
-            lock(&self.users).begin(period);
+            self.senders.begin(period);
             lock(&self.totals).begin(period, all.sums, all.denied);
             if period == Period::Hour {
-                lock(&self.logins).begin_period();
                 self.addresses.begin_period();
             }
             let smallest = lock(&self.noted).forget(now);
@@ -403,16 +383,20 @@ impl Traffic {
     pub(crate) fn timeline(&self, all: [Sums; 2]) -> TimelineCopy {
         let clock = *lock(&self.clock);
         lock(&self.timeline).copy(self.uptime(), clock, self.reading(all), |period| {
-            Rankings::new(
-                &self.clients.in_slot(period),
-                lock(&self.users).in_slot(period),
-            )
+            self.senders.in_slot(period)
         })
     }
 
-    fn reading(&self, sums: [Sums; 2]) -> TotalsReading {
+    fn reading(&self, [sent, received]: [Sums; 2]) -> TotalsReading {
+        let mut over_rate = Sums {
+            counts: self.over_rate.counts(),
+            bytes: self.over_rate.sum(),
+            ..Sums::default()
+        };
+        over_rate.over_rate = over_rate.messages();
+        over_rate.refused = over_rate.over_rate;
         TotalsReading {
-            sums,
+            sums: [sent + over_rate, received],
             denied: self.denied.read(),
         }
     }
@@ -424,13 +408,7 @@ impl Traffic {
             .addresses
             .has_estimates()
             .then(|| self.addresses.latest());
-        let logins = lock(&self.logins);
-        LiveFigures {
-            addresses,
-            denied,
-            returning_users: logins.users.returning(),
-            returning_clients: logins.clients.returning(),
-        }
+        LiveFigures { denied, addresses }
     }
 
     /// Records that earlier verdicts were made under other limits.
@@ -456,7 +434,7 @@ impl Traffic {
 
     /// The open connections whose login the broker has accepted.
     pub(crate) fn accepted_connections(&self) -> u64 {
-        lock(&self.logins).users.connections()
+        self.senders.connections()
     }
 
     /// The problems other than oversized messages.
@@ -482,28 +460,12 @@ impl Traffic {
     /// The messages of all clients in the last hour and the last day, by direction, from those since the
     /// start.
     pub(crate) fn latest(&self, now: [Sums; 2]) -> Figures<Sums> {
-        lock(&self.totals).all(now)
+        lock(&self.totals).all(self.reading(now).sums)
     }
 
-    /// The listed clients with their largest sizes and their busiest seconds.
-    pub(crate) fn clients_with_largest(&self) -> Vec<ClientRow> {
-        let mut rows = self.with_earlier_clients(self.clients.latest());
-        let logins = lock(&self.logins);
-        for row in &mut rows {
-            row.recent.logins = logins.of_client(&row.sums.client, row.sums.peer);
-        }
-        rows
-    }
-
-    /// The listed users, in no order.
-    pub(crate) fn users(&self) -> Vec<UserSums> {
-        let listed = lock(&self.users).latest();
-        let mut rows = self.with_earlier_users(listed);
-        let logins = lock(&self.logins);
-        for row in &mut rows {
-            row.recent.logins = logins.of_user(&row.name);
-        }
-        rows
+    /// Copies some clients and users.
+    pub(crate) fn rows(&self, query: RowQuery<'_>) -> (Listed<ClientRow>, Listed<UserSums>) {
+        self.senders.list(query)
     }
 
     /// The largest sizes by user and address.
@@ -519,9 +481,12 @@ impl Traffic {
     /// Assigns the noted messages to the rules of a new policy.
     pub(crate) fn reassign(&self, old: &Arc<Policy>, new: &Arc<Policy>) -> Reassignment {
         let classes = self.size_classes();
-        let clients = self.clients_with_largest();
-        let users = self.users();
-        Reassignment::new(replay::notes(&classes, &clients, &users), old, new)
+        let (clients, users) = self.rows(RowQuery::HEAVIEST);
+        Reassignment::new(
+            replay::notes(&classes, &clients.rows, &users.rows),
+            old,
+            new,
+        )
     }
 
     /// The largest copy of a failed job that each AMQP consumer may send.

@@ -9,8 +9,6 @@ use policy::{
 };
 
 use super::intake::sampler::{MAX_BUDGET, MAX_FOR_LIST, MAX_SMALL};
-use super::senders::clients::MOST_CLIENTS;
-use super::senders::users;
 use super::sizes::classes;
 use super::*;
 
@@ -26,9 +24,17 @@ impl Traffic {
         }
     }
 
+    pub(crate) fn clients_with_largest(&self) -> Vec<ClientRow> {
+        self.rows(RowQuery::HEAVIEST).0.rows
+    }
+
+    pub(crate) fn users(&self) -> Vec<UserSums> {
+        self.rows(RowQuery::HEAVIEST).1.rows
+    }
+
     /// The clients that send and receive the most, in no order.
     fn clients(&self) -> Vec<ClientSums> {
-        Vec::from_iter(self.clients.latest().into_iter().map(|it| it.sums))
+        Vec::from_iter(self.clients_with_largest().into_iter().map(|it| it.sums))
     }
 
     /// Adds a message over its limit, without a connection that has sent it.
@@ -143,29 +149,6 @@ fn the_busiest_second_lasts_as_long_as_its_messages_count() {
 }
 
 #[test]
-fn a_user_that_joins_the_list_late_has_not_sent_all_its_messages_in_that_second() {
-    let traffic = Traffic::new(Instant::now());
-    let others = (0..users::MAX_LARGEST + users::MAX_HEAVIEST)
-        .map(|at| message(format!("u{at}"), "a", 9_000));
-    watch(&traffic, &Vec::from_iter(others));
-    let connection = &mut ConnectionTraffic::default();
-    for size in [100, 100, 100, 20_000] {
-        turn(
-            &traffic,
-            connection,
-            fields_of("late"),
-            &[message("late", "a", size)],
-        );
-    }
-    let users = traffic.users();
-    let late = users.iter().find(|it| it.name == "late").unwrap();
-    assert_eq!(
-        (late.counts.sent.hour.messages, late.busiest.sent),
-        (4, Latest::default())
-    );
-}
-
-#[test]
 fn the_ten_largest_senders_are_found_among_many_more_than_the_list_holds() {
     let mut scene = Scene::new();
     // Client n sends a share of 1/n of all bytes, in 100,000 messages of 10,000 clients.
@@ -183,37 +166,12 @@ fn the_ten_largest_senders_are_found_among_many_more_than_the_list_holds() {
     let mut exact: Vec<_> = exact.into_iter().collect();
     exact.sort_by_key(|(_, bytes)| std::cmp::Reverse(*bytes));
     let mut clients = scene.traffic.clients();
-    assert_eq!(clients.len(), MOST_CLIENTS);
+    assert_eq!(clients.len(), MAX_LISTED);
     clients.sort_by_key(|it| std::cmp::Reverse(it.figures.sent.hour.bytes));
     for (client, (name, bytes)) in clients.iter().zip(exact).take(10) {
         assert_eq!(client.client.client, Some(name));
         assert_eq!(client.figures.sent.hour.bytes, bytes);
     }
-}
-
-#[test]
-fn a_client_that_becomes_large_replaces_a_small_one() {
-    let mut scene = Scene::new();
-    for client in 0..MOST_CLIENTS {
-        scene.send(&format!("early {client}"), "a", 1000);
-    }
-    scene.send("late", "a", 10);
-    assert_eq!(scene.sent("late"), None);
-    for _ in 0..100 {
-        scene.send("late", "a", 10);
-    }
-    assert!(scene.sent("late").is_some());
-    assert_eq!(scene.traffic.clients().len(), MOST_CLIENTS);
-}
-
-#[test]
-fn many_small_clients_do_not_replace_a_large_one() {
-    let mut scene = Scene::new();
-    scene.send("large", "a", 100_000);
-    for client in 0..100_000 {
-        scene.send(&format!("small {client}"), "a", 100);
-    }
-    assert_eq!(scene.sent("large"), Some([1, 1]));
 }
 
 #[test]
@@ -442,7 +400,6 @@ fn turn_under(
     let samples = connection.samples.len();
     assert_eq!(connection.samples.capacity() > 0, samples > 0);
     traffic.add(connection, &meter, || fields);
-    traffic.add_samples(connection, || fields);
     samples
 }
 
@@ -546,13 +503,12 @@ fn small_messages_show_in_each_second_which_rules_apply_until_all_have() {
 #[test]
 fn a_message_that_ends_in_a_later_turn_is_the_largest_of_its_client() {
     let mut scene = Scene::new();
-    (0..MOST_CLIENTS).for_each(|it| scene.send(&it.to_string(), "a", 100));
+    (0..MAX_LISTED).for_each(|it| scene.send(&it.to_string(), "a", 100));
     let limits = Arc::new(unlimited()).identify(&Identity::default(), AddressSyntax::Topic);
     let (traffic, connection) = (&scene.traffic, &mut ConnectionTraffic::default());
     let meter = traffic.meter(connection);
     traffic.observe(connection, &judged(&limits, "a", 900_000));
     traffic.add(connection, &meter, || fields_of("backup"));
-    traffic.add_samples(connection, || fields_of("backup"));
     let clients = traffic.clients_with_largest();
     assert!(clients.iter().any(|it| it.peaks.sizes() == [900_000, 0]));
 }
@@ -562,8 +518,7 @@ fn a_stream_of_small_messages_is_hardly_noted_and_hides_no_larger_one() {
     let (traffic, mut connection) = (Scene::new().traffic, ConnectionTraffic::default());
     let mut send = |messages: &[Message]| turn(&traffic, &mut connection, fields_of("u"), messages);
     let notes: usize = (0..5000).map(|_| send(&[message("u", "a", 100)])).sum();
-    // The client gets its row with the first message, and the second is noted for that row.
-    assert_eq!(notes, 2);
+    assert_eq!(notes, 1);
     send(&[("b", 900_000), ("c", 9_000), ("c", 101)].map(|(to, size)| message("u", to, size)));
     let sizes = Vec::from_iter(traffic.size_classes().iter().map(|it| it.largest.size));
     assert_eq!(sizes, [900_000, 9_000, 101, 100]);
@@ -621,7 +576,7 @@ fn users_and_classes_have_a_ceiling_and_keep_the_largest() {
     });
     watch(&traffic, &Vec::from_iter(messages));
     let (users, classes) = (traffic.users(), traffic.size_classes());
-    assert_eq!(users.len(), users::MAX_LARGEST + users::MAX_HEAVIEST);
+    assert_eq!(users.len(), MAX_LISTED);
     assert!(users.iter().any(|it| it.name == "3999"));
     assert_eq!(
         classes.len(),

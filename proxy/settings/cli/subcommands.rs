@@ -34,7 +34,8 @@ pub(crate) struct TopArgs {
     #[argh(switch)]
     pub(crate) json: bool,
 
-    /// show only the rows with this text in a user, client id, vhost, IP address or address, in any letter case
+    /// show only the rows with this text in a user, client id, vhost, IP address or address, in any letter case; with
+    /// --json, all of them
     #[argh(option, arg_name = "TEXT", from_str_fn(filter))]
     pub(crate) filter: Option<String>,
 

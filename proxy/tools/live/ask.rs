@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use super::facts::{LiveQuestion, VERSION};
+use super::facts::{LiveQuestion, LiveSearch, VERSION};
 use super::socket;
 use crate::settings::cli::EarlyExit;
 use crate::settings::cli::subcommands::{stray_argument, wanted_address};
@@ -52,6 +52,14 @@ pub(crate) fn read_or_ask(
         [] => Snapshots::of_answer(&ask_for_snapshot(command, listen)?.0),
         _ => Snapshots::read(files),
     }
+}
+
+/// A snapshot of a running sizegate that has not only its heaviest clients.
+pub(crate) fn ask_for_all_rows(
+    command: &str,
+    listen: Option<&str>,
+) -> Result<Snapshots, EarlyExit> {
+    Snapshots::of_answer(&Instance::find(command, listen)?.json(LiveQuestion::WholeSnapshot)?)
 }
 
 /// The suggestion of some snapshots, or else of a running sizegate. Returns the file, and the remarks for standard error.
@@ -103,9 +111,14 @@ impl Instance {
         self.answer(LiveQuestion::Report(suggestion))
     }
 
+    /// A report for which sizegate has searched all its rows.
+    pub(crate) fn report_for(&self, search: LiveSearch, filter: &str) -> Result<Report, EarlyExit> {
+        self.parsed(&self.checked(socket::search(&self.listen, search, filter))?)
+    }
+
     /// The first records that match a filter; none without an answer.
     pub(crate) fn search(&self, filter: &str) -> Option<FoundRecords> {
-        serde_json::from_str(&socket::search(&self.listen, filter).ok()?).ok()
+        serde_json::from_str(&socket::search(&self.listen, LiveSearch::Records, filter).ok()?).ok()
     }
 
     /// Fails if the running sizegate has another version, because the keys may then mean something else.
@@ -113,10 +126,13 @@ impl Instance {
         &self,
         question: LiveQuestion,
     ) -> Result<T, EarlyExit> {
-        let json = self.json(question)?;
-        let answer = match other_version(&json) {
+        self.parsed(&self.json(question)?)
+    }
+
+    fn parsed<T: DeserializeOwned>(&self, json: &str) -> Result<T, EarlyExit> {
+        let answer = match other_version(json) {
             Some(why) => Err(why),
-            None => serde_json::from_str(&json).map_err(|error| error.to_string()),
+            None => serde_json::from_str(json).map_err(|error| error.to_string()),
         };
         answer.map_err(|why| {
             let why = printable(&why);
@@ -128,8 +144,12 @@ impl Instance {
     }
 
     pub(crate) fn json(&self, question: LiveQuestion) -> Result<String, EarlyExit> {
+        self.checked(socket::ask_for(&self.listen, question))
+    }
+
+    fn checked(&self, answer: io::Result<String>) -> Result<String, EarlyExit> {
         let listen = &self.listen;
-        let json = socket::ask_for(listen, question).map_err(|error| {
+        let json = answer.map_err(|error| {
             let running = socket::find().unwrap_or_default();
             EarlyExit::failed(match error.kind() {
                 io::ErrorKind::ConnectionRefused if !running.is_empty() => format!(

@@ -10,12 +10,15 @@ use crate::services::Services;
 use crate::services::blocking::{BlockingError, Turns, run_blocking};
 use crate::services::brokers::{RepeatedCut, RuleUse};
 use crate::services::names::without_signatures;
-use crate::services::traffic::{ProblemKind, ProblemReport};
+use crate::services::traffic::{
+    ClientRow, Listed, MAX_LISTED, ProblemKind, ProblemReport, RowQuery, RowSearch, UserSums,
+};
 use crate::settings::cli::subcommands::checked_filter;
 use crate::sockets::upstream::BrokerProbes;
 use crate::tools::report::collect::{Suggestion, make_report};
 use crate::tools::report::observed::{Observed, Oversized};
 use crate::tools::report::records::{FoundRecords, MAX_FOUND, MAX_NEWEST};
+use crate::tools::report::row_search::{FurtherRows, FurtherSums, finder};
 use crate::tools::report::{Report, RuleReport};
 use crate::tools::shared::draft::size_text;
 use crate::tools::shared::state_caveats;
@@ -55,11 +58,24 @@ pub(crate) struct Facts {
 pub(crate) enum LiveQuestion {
     Report(Suggestion),
     Snapshot,
+    /// With all clients and users for which the memory has room.
+    WholeSnapshot,
     Refusals,
     /// Only the keys `version` and `listen` of the report.
     Listeners,
     /// The part of `sizegate verify` that only the running program knows.
     Checks,
+}
+
+/// What a caller wants for a filter, which follows the question.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LiveSearch {
+    /// The first records that match it.
+    Records,
+    /// The report, with the heaviest matches beside the heaviest of all rows.
+    Report,
+    /// The report with only the matching clients and users, but with all for which the memory has room.
+    AllMatches,
 }
 
 impl Facts {
@@ -75,6 +91,10 @@ impl Facts {
                 json!({ "version": VERSION, "listen": self.listen }).to_string()
             }
             LiveQuestion::Snapshot => self.snapshot(),
+            LiveQuestion::WholeSnapshot => self.snapshot_of(RowQuery {
+                most: self.most_rows(),
+                ..RowQuery::HEAVIEST
+            }),
             LiveQuestion::Refusals => {
                 let records = self.services.refusals.records();
                 match self.services.memory.lacks_room_for(records.json_len()) {
@@ -92,9 +112,22 @@ impl Facts {
         self.probes.are_reachable().await;
     }
 
-    /// The first records that match a filter, as JSON. The search runs on another thread too.
-    pub(crate) async fn answer_search(self, filter: String) -> Result<String, BlockingError> {
-        search_in_turn(move || json_text(&self.search(&filter))).await
+    /// The answer as JSON. The search runs on another thread too.
+    pub(crate) async fn answer_search(
+        self,
+        search: LiveSearch,
+        filter: String,
+    ) -> Result<String, BlockingError> {
+        if search == LiveSearch::Records {
+            return search_in_turn(move || json_text(&self.search(&filter))).await;
+        }
+
+        self.check_brokers().await;
+        run_blocking(move || match search {
+            LiveSearch::AllMatches => self.all_matches(&filter).json(),
+            _ => self.report_for(&[&filter]).json(),
+        })
+        .await
     }
 
     pub(crate) fn search(&self, filter: &str) -> FoundRecords {
@@ -102,8 +135,58 @@ impl Facts {
     }
 
     pub(crate) fn report(&self, suggestion: Suggestion) -> Report {
+        self.report_with(suggestion, &[], RowQuery::HEAVIEST)
+    }
+
+    /// The report for a view with some filters. The first one is that of its tables, and may be empty.
+    pub(crate) fn report_for(&self, filters: &[&str]) -> Report {
+        self.report_with(Suggestion::Omitted, filters, RowQuery::HEAVIEST)
+    }
+
+    pub(crate) fn all_matches(&self, filter: &str) -> Report {
+        let query = RowQuery {
+            has_heaviest: false,
+            searches: &[],
+            most: self.most_rows(),
+        };
+        Report {
+            records: Some(self.search(filter)),
+            ..self.report_with(Suggestion::Omitted, &[filter], query)
+        }
+    }
+
+    /// The clients that a report or a snapshot may have without making the memory short.
+    fn most_rows(&self) -> usize {
+        let lacks_room = |rows: usize| self.services.memory.lacks_room_for(rows * LISTED_ROW_BYTES);
+        let mut halves = std::iter::successors(Some(MAX_ROWS), |rows| Some(rows / 2));
+        let most = halves.find(|rows| *rows <= MAX_LISTED || !lacks_room(*rows));
+        most.unwrap_or(MAX_LISTED)
+    }
+
+    fn report_with(&self, suggestion: Suggestion, filters: &[&str], query: RowQuery<'_>) -> Report {
         let settings = self.services.settings.current();
-        let mut observed = self.observe(&settings.policy);
+        let filters = filters.iter().map(|it| it.trim());
+        let given = filters
+            .clone()
+            .filter(|it| !it.is_empty() || !query.has_heaviest);
+        let finders = Vec::from_iter(given.map(|it| finder(it, &settings.policy)));
+        let searches = &Vec::from_iter(finders.iter().map(|it| it as &RowSearch<'_>));
+        let (clients, users) = self.services.traffic.rows(RowQuery { searches, ..query });
+        let matches = [users.further, clients.further];
+
+        let mut observed = self.observe(&settings.policy, (clients, users));
+        let filter = filters.take(1).find(|it| !it.is_empty());
+        let further = filter
+            .zip(observed.timeline.as_ref())
+            .map(|(filter, timeline)| {
+                let [users, clients] = matches.map(|it| FurtherSums::new(it, timeline));
+                let filter = filter.to_owned();
+                FurtherRows {
+                    filter,
+                    users,
+                    clients,
+                }
+            });
         observed.warnings = state_caveats::all(&observed, &settings.policy);
 
         // The state that is saved at the end of a shutdown must not have this problem.
@@ -125,17 +208,33 @@ impl Facts {
         let records = self.services.refusals.records().list();
         Report {
             records: Some(FoundRecords::search(&records, "", MAX_NEWEST)),
+            further,
             ..make_report(observed, &settings, suggestion)
         }
     }
 
     pub(crate) fn snapshot(&self) -> String {
-        let policy = &self.services.settings.current().policy;
-        snapshot::write(&self.observe(policy), policy, self.services.traffic.id())
+        self.snapshot_of(RowQuery::HEAVIEST)
+    }
+
+    fn snapshot_of(&self, query: RowQuery<'_>) -> String {
+        let (policy, traffic) = (
+            &self.services.settings.current().policy,
+            &self.services.traffic,
+        );
+        snapshot::write(
+            &self.observe(policy, traffic.rows(query)),
+            policy,
+            traffic.id(),
+        )
     }
 
     /// Copies the tables of the running proxy. The report and the snapshot are both made from this copy.
-    fn observe(&self, policy: &Arc<Policy>) -> Observed {
+    fn observe(
+        &self,
+        policy: &Arc<Policy>,
+        (clients, users): (Listed<ClientRow>, Listed<UserSums>),
+    ) -> Observed {
         let traffic = &self.services.traffic;
         let brokers = &self.services.brokers;
         let reloads = traffic.reloads();
@@ -180,8 +279,10 @@ impl Facts {
             since_reload: traffic.since_reload(),
             all: traffic.latest(self.services.metrics.sums()),
             over_default: traffic.over_default(),
-            clients: traffic.clients_with_largest(),
-            users: traffic.users(),
+            clients: clients.rows,
+            users: users.rows,
+            omitted_clients: clients.omitted,
+            omitted_users: users.omitted,
             classes,
             deliveries: brokers.share_limits(traffic.deliveries()),
             job_copies,
@@ -297,3 +398,7 @@ pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The answer instead of the records.
 pub(crate) const MEMORY_SHORT: &str = "memory is short, so sizegate cannot list its records now; try again, or raise its memory limit";
 const MAX_RULES: usize = 2000;
+/// A power of two, so that halving it leads to [`MAX_LISTED`].
+const MAX_ROWS: usize = 1 << 18;
+/// What a listed client and its user take while they become JSON, and in the command, which may share the container.
+const LISTED_ROW_BYTES: usize = 16 << 10;

@@ -17,7 +17,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{sleep, timeout};
 use tracing::warn;
 
-use super::facts::{Facts, LiveQuestion};
+use super::facts::{Facts, LiveQuestion, LiveSearch};
 use crate::tools::Site;
 use crate::tools::report::collect::Suggestion;
 
@@ -45,7 +45,14 @@ pub(crate) async fn serve_site(listener: UnixListener, user: u32, facts: Facts, 
             .is_ok_and(|peer| may_ask(peer.uid(), user))
         {
             let json = match timeout(TIMEOUT, stream.read_u8()).await {
-                Ok(Ok(SEARCH)) => facts.clone().answer_search(filter(&mut stream).await).await,
+                Ok(Ok(byte))
+                    if let Some((search, _)) = SEARCHES.iter().find(|(_, own)| *own == byte) =>
+                {
+                    facts
+                        .clone()
+                        .answer_search(*search, filter(&mut stream).await)
+                        .await
+                }
                 Ok(Ok(CHECKS)) => site.clone().answer(facts.clone()).await,
                 Ok(Ok(byte)) => facts.clone().answer(question(byte)).await,
                 _ => facts.clone().answer(WHOLE_REPORT).await,
@@ -64,6 +71,7 @@ fn question(byte: u8) -> LiveQuestion {
     match byte {
         WITHOUT_SUGGESTION => LiveQuestion::Report(Suggestion::Omitted),
         SNAPSHOT => LiveQuestion::Snapshot,
+        WHOLE_SNAPSHOT => LiveQuestion::WholeSnapshot,
         REFUSALS => LiveQuestion::Refusals,
         LISTENERS => LiveQuestion::Listeners,
         _ => WHOLE_REPORT,
@@ -91,14 +99,31 @@ pub(super) fn ask_for(listen: &str, question: LiveQuestion) -> io::Result<String
         LiveQuestion::Report(Suggestion::Included) => &[],
         LiveQuestion::Report(Suggestion::Omitted) => &[WITHOUT_SUGGESTION],
         LiveQuestion::Snapshot => &[SNAPSHOT],
+        LiveQuestion::WholeSnapshot => &[WHOLE_SNAPSHOT],
         LiveQuestion::Refusals => &[REFUSALS],
         LiveQuestion::Listeners => &[LISTENERS],
         LiveQuestion::Checks => &[CHECKS],
     };
-    exchange(listen, request).map_err(|error| match error.kind() {
+    exchange(listen, request, question == LiveQuestion::WholeSnapshot)
+}
+
+/// The answer to a search, as JSON.
+pub(super) fn search(listen: &str, search: LiveSearch, filter: &str) -> io::Result<String> {
+    let byte = SEARCHES.iter().filter(|(own, _)| *own == search);
+    let request = Vec::from_iter(byte.map(|(_, byte)| *byte).chain(filter.bytes()));
+    exchange(listen, &request, search == LiveSearch::AllMatches)
+}
+
+fn exchange(listen: &str, request: &[u8], may_have_all_rows: bool) -> io::Result<String> {
+    let patience = if may_have_all_rows {
+        LONG_TIMEOUT
+    } else {
+        TIMEOUT
+    };
+    exchange_within(listen, request, patience).map_err(|error| match error.kind() {
         // The kernel reports the timeout of a socket as "Resource temporarily unavailable".
         ErrorKind::WouldBlock => {
-            let seconds = TIMEOUT.as_secs();
+            let seconds = patience.as_secs();
             let why = format!("timed out after {seconds} seconds; it may be overloaded or paused");
             io::Error::new(ErrorKind::TimedOut, why)
         }
@@ -106,16 +131,11 @@ pub(super) fn ask_for(listen: &str, question: LiveQuestion) -> io::Result<String
     })
 }
 
-/// The records that match a filter, as JSON.
-pub(super) fn search(listen: &str, filter: &str) -> io::Result<String> {
-    exchange(listen, &[&[SEARCH], filter.as_bytes()].concat())
-}
-
-fn exchange(listen: &str, request: &[u8]) -> io::Result<String> {
+fn exchange_within(listen: &str, request: &[u8], patience: Duration) -> io::Result<String> {
     let mut stream = Socket::new(Domain::UNIX, Type::STREAM, None)?;
     // This also limits `connect`, which waits while the queue of a paused sizegate is full.
-    stream.set_write_timeout(Some(TIMEOUT))?;
-    stream.set_read_timeout(Some(TIMEOUT))?;
+    stream.set_write_timeout(Some(patience))?;
+    stream.set_read_timeout(Some(patience))?;
     stream.connect(&SockAddr::unix(format!("\0{PREFIX}{listen}"))?)?;
 
     // A sizegate of another user closes without reading the request. Then the request fails, or a reset follows.
@@ -148,16 +168,23 @@ const PREFIX: &str = "sizegate/";
 /// The request of a caller that does not show the suggestion.
 const WITHOUT_SUGGESTION: u8 = b'-';
 const SNAPSHOT: u8 = b's';
+const WHOLE_SNAPSHOT: u8 = b'S';
 const REFUSALS: u8 = b'r';
-/// A filter follows this byte.
-const SEARCH: u8 = b'f';
+/// A filter follows each of these bytes.
+const SEARCHES: [(LiveSearch, u8); 3] = [
+    (LiveSearch::Records, b'f'),
+    (LiveSearch::Report, b'F'),
+    (LiveSearch::AllMatches, b'm'),
+];
 const WHOLE_REPORT: LiveQuestion = LiveQuestion::Report(Suggestion::Included);
 /// The request of `sizegate verify`.
 const CHECKS: u8 = b'v';
 const LISTENERS: u8 = b'l';
 /// The time for a request, and for an answer.
 const TIMEOUT: Duration = Duration::from_secs(5);
+/// The time for making an answer with all rows of a large fleet.
+const LONG_TIMEOUT: Duration = Duration::from_secs(60);
 /// The most bytes of an answer.
-const LONGEST: u64 = 64 << 20;
+const LONGEST: u64 = 1 << 30;
 /// The most bytes of a search. That for the records of one client has three of its names.
 const LONGEST_SEARCH: u64 = 1_024;

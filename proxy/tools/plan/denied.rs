@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use super::change::PlannedChange;
 use crate::services::names::ClientKey;
-use crate::services::traffic::{ClientRow, MOST_CLIENTS, Note};
+use crate::services::traffic::{ClientRow, Note, Omitted};
 use crate::tools::report::SPAN_SECONDS;
 use crate::tools::report::observed::Observed;
 
@@ -159,16 +159,26 @@ fn widened_rules(change: &PlannedChange) -> BTreeSet<&str> {
 }
 
 /// Why further clients may be denied.
-pub(super) fn doubt(change: &PlannedChange, observed: &Observed) -> Option<&'static str> {
-    let doubt = match observed.clients.len() {
-        MOST_CLIENTS.. => {
-            "The table of clients is full, so --deny may match clients that are not listed."
+pub(super) fn doubt(change: &PlannedChange, observed: &Observed) -> Option<String> {
+    let unknown = unknown_clients(observed.omitted_clients);
+    let unknown = unknown.filter(|_| !widened_rules(change).is_empty())?;
+    Some(format!("--deny may also match {unknown}."))
+}
+
+/// The clients that have no row in some observations, as a part of a sentence.
+pub(super) fn unknown_clients(omitted: Omitted) -> Option<&'static str> {
+    match omitted {
+        Omitted {
+            has_dropped: true, ..
+        } => Some("clients that have left a full table"),
+        Omitted { unlisted: 1.., .. } => {
+            Some("clients that a snapshot lacks, because it has only the heaviest")
         }
-        _ => {
-            "Clients that have had no message are not known by name, and --deny may match them too."
-        }
-    };
-    (!widened_rules(change).is_empty()).then_some(doubt)
+        Omitted {
+            lacks_idle: true, ..
+        } => Some("clients without a message, which a sizegate up to 0.3.0 does not list"),
+        _ => None,
+    }
 }
 
 /// The names of a client, with one of its IP addresses.
@@ -200,8 +210,7 @@ impl<'a> Seen<'a> {
     }
 
     pub(super) fn of_row(row: &'a ClientRow, peer: IpAddr) -> Self {
-        let noted = row.peaks.sightings().next();
-        Self::new(&row.sums.client, peer, noted.map(|it| &*it.note))
+        Self::new(&row.sums.client, peer, row.names().map(|note| &**note))
     }
 
     pub(super) fn names(&self) -> ClientNames<'a> {

@@ -263,8 +263,7 @@ impl<'a> Forecast<'a> {
                 for_addresses.extend(denied::uncertain_rules(change, observed));
                 for_names.extend(denied::rules_for_masked(change, observed));
                 self.newly_denied.extend(denied::clients(change, observed));
-                self.doubts
-                    .extend(denied::doubt(change, observed).map(String::from));
+                self.doubts.extend(denied::doubt(change, observed));
             }
         }
 
@@ -311,7 +310,9 @@ impl<'a> Forecast<'a> {
             self.notes.extend(self.short_watch.clone());
         }
 
-        self.doubts.extend(quotas::doubts(change, observed));
+        let (doubts, note) = quotas::judge(change, observed);
+        self.doubts.extend(doubts);
+        self.notes.extend(note);
         for rule in change.all_rules().filter(|it| Note::lacks_kind_of(it)) {
             self.doubts.insert(format!("{rule} {UNRECORDED}."));
             self.unknown_rules

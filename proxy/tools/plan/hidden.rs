@@ -1,8 +1,8 @@
 //! What a change may do to the messages that the tables do not list.
 //!
 //! Each observed message belongs to a size class, which knows its largest message and the names in which the others may
-//! differ. So a change is certain if it can lower the limit of no class below that size. While the table of clients has
-//! room, it also tells which clients exist, and the largest message of each.
+//! differ. So a change is certain if it can lower the limit of no class below that size. While no sender lacks
+//! a row, the clients also tell which clients exist, and the largest message of each.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, HashSet};
@@ -16,7 +16,7 @@ use policy::{
 use super::change::{CompiledLimits, PlannedChange};
 use crate::services::names::ClientKey;
 use crate::services::traffic::sizes::shape::{is_unsafe, shape};
-use crate::services::traffic::{MAX_UNSAMPLED, MOST_CLIENTS, Note, Peak, SizeClass, is_sampled};
+use crate::services::traffic::{MAX_UNSAMPLED, Note, Peak, SizeClass, is_sampled};
 use crate::tools::report::observed::Observed;
 
 /// The messages of one process in one direction.
@@ -319,7 +319,7 @@ impl<'a> HiddenMessages<'a> {
     fn all_clients(&self) -> Option<impl Iterator<Item = &'a Peak>> {
         let clients = &self.observed.clients;
         let peaks = clients.iter().filter_map(|it| it.peaks.of(self.direction));
-        (clients.len() < MOST_CLIENTS).then_some(peaks)
+        (!self.observed.omitted_clients.lacks_sizes).then_some(peaks)
     }
 
     /// Whether an older snapshot knows nothing of some deliveries.

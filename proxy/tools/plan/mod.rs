@@ -10,6 +10,7 @@
 //! | `masked` | finds the denials that may match the hidden part of a name |
 //! | `outranked` | finds the rules that keep a changed one from an observed client |
 //! | `quotas` | finds the rates and connection limits that may restrain a client |
+//! | `usage` | compares one of these with what its clients have done |
 //! | `caveats` | says what else the operator should know |
 //! | `output` | prints the result |
 
@@ -24,12 +25,15 @@ mod outranked;
 mod quotas;
 #[cfg(test)]
 pub(super) mod tests;
+mod usage;
+#[cfg(test)]
+mod usage_tests;
 
 use std::path::Path;
 
 use self::change::NewFile;
 use self::forecast::{Forecast, Outlook};
-use super::live::ask::read_or_ask;
+use super::live::ask::{ask_for_all_rows, read_or_ask};
 use crate::settings::cli::subcommands::{
     PlanArgs, refuse_address_beside_snapshots, stray_argument, wanted_address,
 };
@@ -63,7 +67,17 @@ pub(crate) fn plan(args: &PlanArgs) -> Result<EarlyExit, EarlyExit> {
         text,
     };
     let processes = read_or_ask("plan", args.listen.as_deref(), &args.from)?.processes(args.since);
-    let forecast = Forecast::new(&file, &processes)?;
+    let mut forecast = Forecast::new(&file, &processes)?;
+
+    // All rows of a fleet take seconds and much memory, so only a file that may affect a client is tried on them.
+    let whole;
+    let has_unlisted = processes
+        .iter()
+        .any(|it| it.observed.omitted_clients.unlisted > 0);
+    if args.from.is_empty() && has_unlisted && forecast.verdict != Outlook::Pass {
+        whole = ask_for_all_rows("plan", args.listen.as_deref())?.processes(args.since);
+        forecast = Forecast::new(&file, &whole)?;
+    }
 
     let text = match args.json {
         true => json_text(&forecast),

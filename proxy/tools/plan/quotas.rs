@@ -1,21 +1,24 @@
 //! Finds the changes that may delay, refuse or hold a client.
-//!
-//! The tables have each client's busiest second and its sums, which can prove that it exceeds a rate. They cannot prove
-//! the opposite, because they do not record which messages came within one period. So each such change causes doubt.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::time::Duration;
 
-use policy::{ClientNames, OnExcess, Policy, Quota, QuotaKind, Share};
+use policy::{
+    ClientNames, Identity, OnExcess, Policy, Quota, QuotaKind, Selector, SelectorKind, Share,
+};
 
 use super::change::PlannedChange;
-use super::denied::Seen;
-use crate::services::traffic::ClientRow;
+use super::denied::{Seen, unknown_clients};
+use super::usage::{Outcome, Usage, name};
+use crate::services::names::is_altered;
+use crate::services::traffic::{ClientRow, Omitted};
 use crate::tools::report::observed::Observed;
-use crate::tools::shared::text::{age, bytes};
+use crate::tools::shared::text::age;
 
-/// A sentence for each rate or connection limit that may newly delay or hold a client.
-pub(super) fn doubts(change: &PlannedChange, observed: &[&Observed]) -> Vec<String> {
+/// A sentence for each rate or connection limit that may newly restrain a client, and a note if a new rate would not.
+pub(super) fn judge(
+    change: &PlannedChange,
+    observed: &[&Observed],
+) -> (Vec<String>, Option<String>) {
     let PlannedChange { now, then, .. } = change;
     let ends_dry_run = now.is_dry_run() && !then.is_dry_run();
     let mut old = HashMap::new();
@@ -37,25 +40,61 @@ pub(super) fn doubts(change: &PlannedChange, observed: &[&Observed]) -> Vec<Stri
             || old.is_none_or(|old| !permits_as_much(quota, old))
     };
     let limiting = then.quotas().filter(|quota| quota.amount > 0);
-    let mut exceeding = exceeding_clients(then.judge.policy(), observed);
-    Vec::from_iter(limiting.filter(is_doubtful).map(|quota| {
-        let effect = match (quota.kind, refuses) {
-            (QuotaKind::Connections, _) | (_, false) => "delay or hold clients",
-            (_, true) => "refuse or delay messages",
-        };
-        let rule = &quota.rule;
-        let Some(clients) = exceeding.remove(quota) else {
-            return format!("{rule} may {effect}, which the tables cannot show.");
-        };
+    let changed = Vec::from_iter(limiting.filter(is_doubtful));
+    let mut affected = affected_clients(then.judge.policy(), &changed, observed);
 
+    let (mut doubts, mut has_passed_rate) = (Vec::new(), false);
+    for quota in changed {
+        let sentences = sentences(quota, affected.remove(quota).unwrap_or_default(), observed);
+        has_passed_rate |= sentences.is_empty() && quota.kind != QuotaKind::Connections;
+        doubts.extend((!sentences.is_empty()).then(|| sentences.join(" ")));
+    }
+
+    let covered = observed.iter().map(|it| it.covered.day.as_secs()).min();
+    let note = covered.filter(|_| has_passed_rate).map(|seconds| {
+        format!(
+            "Rates are judged by the traffic of the last {}.",
+            age(seconds)
+        )
+    });
+    (doubts, note)
+}
+
+/// The names of the clients that exceed a quota, and of those that may, each with the evidence.
+#[derive(Default)]
+struct Affected {
+    certain: BTreeMap<String, String>,
+    possible: BTreeMap<String, String>,
+}
+
+/// None if the quota would have restrained nobody.
+fn sentences(quota: &Quota, mut affected: Affected, observed: &[&Observed]) -> Vec<String> {
+    let rule = &quota.rule;
+    affected
+        .possible
+        .retain(|name, _| !affected.certain.contains_key(name));
+    let lists = [("is", affected.certain), ("may be", affected.possible)];
+    let lists = lists.into_iter().filter(|(_, clients)| !clients.is_empty());
+    let mut sentences = Vec::from_iter(lists.map(|(verb, clients)| {
         let named = clients.iter().take(MAX_NAMED);
         let named = Vec::from_iter(named.map(|(name, peak)| format!("{name} ({peak})"))).join(", ");
         let more = match clients.len().saturating_sub(MAX_NAMED) {
             0 => String::new(),
             more => format!(" and {more} more"),
         };
-        format!("{rule} is exceeded by {named}{more}. The tables cannot show which other clients exceed it.")
-    }))
+        format!("{rule} {verb} exceeded by {named}{more}.")
+    }));
+
+    let unknown = observed.iter().find_map(|it| {
+        // A client without a message exceeds no rate.
+        let lacks_idle = it.omitted_clients.lacks_idle && quota.kind == QuotaKind::Connections;
+        unknown_clients(Omitted {
+            lacks_idle,
+            ..it.omitted_clients
+        })
+    });
+    sentences.extend(unknown.map(|clients| format!("{rule} may be exceeded by {clients}.")));
+    sentences
 }
 
 /// Whether a client may get another mode of `--on-excess`.
@@ -67,62 +106,90 @@ fn may_change_modes(change: &PlannedChange) -> bool {
     now != then
 }
 
-/// For each rate, the names of the clients that have sent more, each with the evidence.
-fn exceeding_clients<'p>(
+fn affected_clients<'p>(
     policy: &'p Policy,
+    changed: &[&'p Quota],
     observed: &[&Observed],
-) -> HashMap<&'p Quota, BTreeMap<String, String>> {
-    let mut exceeding = HashMap::<_, BTreeMap<_, _>>::new();
-    for observed in observed {
+) -> HashMap<&'p Quota, Affected> {
+    let is_changed = HashSet::<_>::from_iter(changed.iter().copied());
+    let mut affected = HashMap::<_, Affected>::new();
+    for observed in observed.iter().filter(|_| !changed.is_empty()) {
+        let mut sharers = HashMap::<_, Vec<&ClientRow>>::new();
+        let mut unknown = HashMap::<_, Vec<&ClientRow>>::new();
         for row in &observed.clients {
-            for Share { quota, .. } in shares(policy, &Seen::of_row(row, row.sums.peer).names()) {
-                if let Some(peak) = peak_over(quota, row, observed) {
-                    exceeding.entry(quota).or_default().insert(name(row), peak);
-                }
+            let peers = row.peers.iter().chain([row.sums.peer]);
+            let all = peers.flat_map(|peer| shares(policy, &Seen::of_row(row, peer).names()));
+            let own = all.filter(|it| is_changed.contains(it.quota));
+            for share in HashSet::<_>::from_iter(own.map(|it| (it.quota, it.owner))) {
+                sharers.entry(share).or_default().push(row);
+            }
+            for quota in changed
+                .iter()
+                .filter(|it| may_match_unknown_name(policy, it, row))
+            {
+                unknown.entry(*quota).or_default().push(row);
+            }
+        }
+
+        let usage = Usage::new(observed);
+        for (quota, mut rows) in unknown {
+            // Each of them may share the quota with any of its other clients.
+            let first = rows.first().map(|row| name(row)).unwrap_or_default();
+            let known = sharers.iter().filter(|((own, _), _)| *own == quota);
+            rows.extend(known.flat_map(|(_, rows)| rows));
+            rows.sort_unstable_by_key(|row| std::ptr::from_ref(*row));
+            rows.dedup_by_key(|row| std::ptr::from_ref(*row));
+            if !usage.compare(quota, &rows).is_empty() {
+                let possible = &mut affected.entry(quota).or_default().possible;
+                possible.insert(first, "not all of its names are recorded".to_owned());
+            }
+        }
+        for ((quota, _), rows) in sharers {
+            let found = affected.entry(quota).or_default();
+            for (outcome, name, evidence) in usage.compare(quota, &rows) {
+                // The figures of a row with several IP addresses need not be those of any one.
+                let is_spread =
+                    || depends_on_peer(quota) && rows.iter().any(|it| it.peers.iter().count() > 1);
+                match outcome {
+                    Outcome::Exceeds if !is_spread() => found.certain.insert(name, evidence),
+                    _ => found.possible.insert(name, evidence),
+                };
             }
         }
     }
-    exceeding
+    affected
 }
 
-/// What a client has sent in a time in which a rate and its burst allow less.
-fn peak_over(quota: &Quota, row: &ClientRow, observed: &Observed) -> Option<String> {
-    let (sent, covered) = (row.sums.figures.sent, observed.covered);
-    let mut spans = [(sent.hour, covered.hour), (sent.day, covered.day)].into_iter();
-    let in_time = |time: Duration| quota.amount as f64 * time.div_duration_f64(quota.period);
-    let exceeds = |amount: u64, time| amount as f64 > quota.amount as f64 + in_time(time);
-
-    // The messages of one second may have come at once.
-    let busiest = row.busiest.sent.day;
-    let in_a_second = in_time(Duration::from_secs(1).max(quota.period));
-    match quota.kind {
-        _ if quota.amount == 0 => None,
-        QuotaKind::Connections => None,
-        QuotaKind::Messages if busiest as f64 > in_a_second => {
-            Some(format!("{busiest} messages in a second"))
+/// Whether a quota may apply to a client for a name, or a part of one, that its row lacks.
+fn may_match_unknown_name(policy: &Policy, quota: &Quota, row: &ClientRow) -> bool {
+    let Some(note) = row.names() else {
+        return true;
+    };
+    let who = Identity {
+        user: note.client.user.as_deref(),
+        ..note.identity()
+    };
+    let hides_match = policy
+        .stand_ins(&who, &quota.rule)
+        .iter()
+        .any(Option::is_some);
+    // The other names of a masked user would reveal it, so its notes lack them.
+    let lacks_alias =
+        note.may_lack_alias() || note.aliases.is_none() && who.user.is_some_and(is_altered);
+    let lacks = |selector: &Selector| match selector.kind() {
+        SelectorKind::Peer => !row.peers.is_complete(),
+        SelectorKind::Client => !note.known().has(SelectorKind::Client),
+        SelectorKind::Address => false,
+        kind @ (SelectorKind::User | SelectorKind::Group | SelectorKind::Vhost) => {
+            lacks_alias || !note.known().has(kind)
         }
-        QuotaKind::Messages => {
-            let (sums, time) = spans.find(|(sums, time)| exceeds(sums.messages(), *time))?;
-            Some(format!(
-                "{} messages in {}",
-                sums.messages(),
-                age(time.as_secs())
-            ))
-        }
-        QuotaKind::Bytes => {
-            let (sums, time) = spans.find(|(sums, time)| exceeds(sums.bytes, *time))?;
-            Some(format!("{} in {}", bytes(sums.bytes), age(time.as_secs())))
-        }
-    }
+    };
+    hides_match || quota.rule.selectors().iter().any(lacks)
 }
 
-/// The user and the client id, or else the IP address.
-fn name(row: &ClientRow) -> String {
-    let names = [&row.sums.client.user, &row.sums.client.client];
-    match Vec::from_iter(names.into_iter().filter_map(|name| name.as_deref())) {
-        names if names.is_empty() => row.sums.peer.to_string(),
-        names => names.join(" "),
-    }
+fn depends_on_peer(quota: &Quota) -> bool {
+    let selectors = quota.rule.selectors();
+    selectors.is_empty() || selectors.iter().any(|it| matches!(it, Selector::Peer(_)))
 }
 
 /// The quotas for all names of a client.
@@ -136,7 +203,15 @@ fn shares<'p>(policy: &'p Policy, names: &ClientNames<'_>) -> Vec<Share<'p>> {
 /// client depends on the vhosts that the lines name.
 fn joined_rules<'c>(change: &'c PlannedChange, observed: &[&Observed]) -> HashSet<&'c str> {
     let mut joined = HashSet::new();
-    for note in observed.iter().flat_map(|process| process.notes()) {
+    let logins = observed
+        .iter()
+        .flat_map(|it| &it.clients)
+        .flat_map(|row| &row.login);
+    for note in observed
+        .iter()
+        .flat_map(|process| process.notes())
+        .chain(logins)
+    {
         let names = note.names_with(note.identity());
         let [now, then] = [&change.now, &change.then].map(|it| shares(it.judge.policy(), &names));
         for Share { quota, owner } in then {

@@ -9,7 +9,19 @@ use crate::tools::snapshot::tests::Node;
 use crate::tools::snapshot::{Process, Snapshots};
 use crate::tools::tests::site::TestSite;
 
-fn with_forecast<T>(node: &Node, file: &str, read: impl FnOnce(&Forecast<'_>) -> T) -> T {
+/// Lets so many scripts come and go that the table drops some.
+pub(super) fn add_scripts(site: &mut TestSite) {
+    for id in (0..1_100).map(|it| it.to_string()) {
+        site.send("script", &id, "t", 1);
+        site.disconnect(["", "script", &id]);
+    }
+}
+
+pub(super) fn with_forecast<T>(
+    node: &Node,
+    file: &str,
+    read: impl FnOnce(&Forecast<'_>) -> T,
+) -> T {
     let processes = Snapshots::of_answer(&node.0.snapshot())
         .unwrap()
         .processes(None);
@@ -172,7 +184,7 @@ fn each_gap_in_the_observations_has_its_note() {
         ("--max-message-size 1Mi", ""),
         ("", "The file is empty"),
         ("--dry-run", "as if they were enforced"),
-        ("--rate 5msg/s", "--rate 5msg/s may delay or hold"),
+        ("--rate 5msg/s", "199 other clients (200 messages in 0s)"),
         ("--mqtt-size payload", "the file changes --mqtt-size"),
         ("--max-control-size 1Ki", "Not judged: packets"),
         ("--max-receive-size 1Mi", "auto-ack"),
@@ -297,9 +309,10 @@ fn a_new_member_of_a_denied_group_raises_the_doubts_of_a_new_denial() {
     let masked = policy::masked_name("camera-00a1b2c3d4e5f607").unwrap();
     site.send(&masked, "c", "t", 1);
     site.disconnect_all();
+    add_scripts(&mut site);
     let doubts = |members| {
         let all = with_forecast(&site.node, &file(members), |it| it.doubts.clone());
-        ["not known by name", "masked name"].map(|text| all.iter().any(|it| it.contains(text)))
+        ["left a full table", "masked name"].map(|text| all.iter().any(|it| it.contains(text)))
     };
     assert_eq!(doubts("*beef"), [false, false]);
     assert_eq!(doubts("a,b"), [true, false]);
@@ -464,14 +477,30 @@ fn the_verdict_says_that_a_dry_run_stops_nobody() {
 fn a_rate_or_a_connection_limit_causes_doubt_unless_it_permits_as_much_as_today() {
     const TODAY: &str = "--rate 10msg/s\n--rate user:a*=5msg/s\n--rate user:*b=0msg/s\n\
         --connections group:*/g=2\n--group */g=a\n--max-message-size 1Mi";
-    let node = Node::new(TODAY);
-    node.send("b", "c", "image", 200_000);
+    // These clients exceed each new rule, so only the comparison of the rules can rule out a doubt.
+    let mut site = TestSite::new(TODAY);
+    for (user, id) in [
+        ("a", "1"),
+        ("a", "2"),
+        ("b", "1"),
+        ("b", "2"),
+        ("b", "3"),
+        ("c", "1"),
+    ] {
+        site.pass(
+            ["", user, id],
+            policy::Direction::ToBroker,
+            "image",
+            &[200_000; 1_000],
+        );
+    }
+    let node = site.node;
     for (old, new, is_doubtful) in [
         ("", "", false),
         ("10msg/s", "11msg/s", false),
         ("10msg/s", "600msg/1m", false),
         ("--connections group:*/g=2", "", false),
-        ("--rate user:a*=5msg/s", "", false),
+        ("--rate user:a*=5msg/s", "", true),
         ("10msg/s", "9msg/s", true),
         ("10msg/s", "599msg/1m", true),
         ("10msg/s", "10msg/s\n--rate 1Mi/s", true),
@@ -491,11 +520,11 @@ fn a_size_rule_that_moves_a_client_into_another_vhost_causes_doubt_about_its_rat
     const RATE: &str = "--rate vhost:/=1msg/s\n--max-message-size 1Mi\n";
     let mut site = TestSite::new(&format!("{RATE}--limit vhost:eu.example.com=1Mi"));
     let names = ["eu.example.com", "cam", "c"];
-    site.pass(names, policy::Direction::ToBroker, "t", &[200_000]);
+    site.pass(names, policy::Direction::ToBroker, "t", &[200_000; 2]);
     let doubts = with_forecast(&site.node, RATE, |it| it.doubts.clone());
     let doubt = doubts.first().unwrap();
     assert!(
-        doubt.starts_with("--rate vhost:/=1msg/s may delay"),
+        doubt.starts_with("--rate vhost:/=1msg/s is exceeded by cam c"),
         "{doubt}"
     );
 }

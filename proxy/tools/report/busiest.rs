@@ -8,9 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::timeline::TrafficRate;
 use super::{GroupReport, Report};
-use crate::services::traffic::MOST_CLIENTS;
 
-/// The busiest clients in one direction. One is missing without traffic, or if an unknown client could be busier.
+/// The busiest clients in one direction. One is missing without traffic.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct BusiestNow {
@@ -28,6 +27,8 @@ pub(crate) struct ClientShare {
     pub(crate) index: usize,
     /// Its share of the current rate, rounded down.
     pub(crate) percent: u64,
+    /// The other listed clients with at least half of its rate.
+    pub(crate) rivals: u64,
 }
 
 impl BusiestNow {
@@ -49,22 +50,20 @@ fn busiest(
 ) -> Option<ClientShare> {
     let total = measure(*report.now.as_ref()?.of(direction));
     let rate = |row: &GroupReport| row.way(direction).now.map_or(0.0, measure);
-    let rows = || report.by_client.iter().enumerate();
-    let (index, first) = rows().max_by(|(_, a), (_, b)| rate(a).total_cmp(&rate(b)))?;
+    let rows = report.by_client.iter().map(rate).enumerate();
+    let (index, highest) = rows
+        .clone()
+        .max_by(|(_, one), (_, other)| one.total_cmp(other))?;
 
-    // The counters are read one after the other, so their sums differ a little even if all clients have rows.
+    // The counters are read one after the other, so a row may be a little ahead of the total.
     let listed: f64 = report.by_client.iter().map(rate).sum();
-    let lacks_rows = report.counted_clients >= MOST_CLIENTS || report.unnoted_clients > 0;
-    let unknown = match lacks_rows {
-        true => (total - listed).max(0.0),
-        false => 0.0,
+    let all = match report.has_all_clients() {
+        true => listed,
+        false => total.max(listed),
     };
-
-    // All of the unknown load may belong to one client, which has no row or has got it late.
-    let late = rows().filter(|(at, row)| *at != index && row.is_lower_bound.hour);
-    let rival = unknown + late.map(|(_, row)| rate(row)).fold(0.0, f64::max);
-    (rate(first) > 0.0 && rate(first) >= rival).then(|| ClientShare {
+    (highest > 0.0).then(|| ClientShare {
         index,
-        percent: (rate(first) / (listed + unknown) * 100.0) as u64,
+        percent: (highest / all * 100.0) as u64,
+        rivals: rows.filter(|(_, it)| *it >= highest / 2.0).count() as u64 - 1,
     })
 }

@@ -22,11 +22,10 @@ use super::{
     OversizedReport, Report,
 };
 use crate::services::names::ClientKey;
-use crate::services::traffic::Count;
 use crate::services::traffic::sizes::replay::Judge;
 use crate::services::traffic::{
-    ByDirection, ClientRow, ClientSums, Figures, Latest, MOST_CLIENTS, MOST_MESSAGES, Note,
-    NotedMessage, Peak, Peaks, Sums, join_figures,
+    ByDirection, ClientRow, ClientSums, Figures, Latest, MOST_MESSAGES, Note, NotedMessage, Peak,
+    Peaks, Sums, join_figures,
 };
 use crate::tools::suggest::{Suggested, suggest};
 
@@ -82,7 +81,6 @@ pub(crate) fn make_report(
     };
     let timeline = observed.timeline.as_ref();
     let largest = observed.largest.iter();
-    let is_unnoted = |row: &&ClientRow| row.peaks.sightings().next().is_none();
 
     with_marks(Report {
         denied: observed.live.as_ref().map(|live| live.denied),
@@ -103,8 +101,9 @@ pub(crate) fn make_report(
         by_user: rows.users(),
         by_address: address_rows(&now),
         by_client: rows.clients(),
-        counted_clients: observed.clients.len(),
-        unnoted_clients: observed.clients.iter().filter(is_unnoted).count(),
+        unlisted_users: observed.omitted_users.unlisted,
+        unlisted_clients: observed.omitted_clients.unlisted,
+        full_tables: full_tables(&observed),
         exact_from: [sent.1, received.1],
         reload_age_seconds: observed.since_reload.map(|age| age.as_secs()),
         limits_revision: revision(policy),
@@ -116,7 +115,7 @@ pub(crate) fn make_report(
         now: timeline.map(|timeline| {
             ByDirection::new(|direction| TrafficRate::of(*timeline.recent.of(direction), timeline))
         }),
-        timeline: timeline.map(|timeline| slots(timeline, observed.clients.len())),
+        timeline: timeline.map(slots),
         started_at: timeline.map(|timeline| timeline.clock.seconds_at(Duration::ZERO)),
         has_earlier_sizes: observed.earlier_starts.is_some(),
         rules: observed.rules,
@@ -222,8 +221,11 @@ impl Reporter<'_> {
         // messages of both kinds, and a client without a row is unknown, so either makes the counts inexact.
         let mut affected = Vec::new();
         let mut exempt = Vec::new();
-        let mut is_exact = self.observed.clients.len() < MOST_CLIENTS;
-        for row in &self.observed.clients {
+        let mut is_exact = !self.observed.omitted_clients.lacks_sizes;
+        let senders = self.observed.clients.iter();
+        for row in
+            senders.filter(|row| row.peaks.sightings().next().is_some() || row.login.is_none())
+        {
             match self.general(&row.peaks, direction) {
                 Some((limit, _)) if limit != *default => exempt.push(&row.sums),
                 Some((_, true)) => affected.push(&row.sums),
@@ -275,7 +277,7 @@ impl Reporter<'_> {
         let report = DirectionReport {
             limit: default.size.0,
             rule: default.rule.clone(),
-            latest: all.map(count),
+            latest: all.map(Sums::count),
             other_limits: other_limits.into(),
         };
         (report, if is_exact { 0 } else { known_from })
@@ -290,12 +292,26 @@ fn revision(policy: &Policy) -> String {
     format!("{:016x}", hasher.finish())
 }
 
+/// Which of the tables of users and clients may lack a row. Nobody can search the rows that a snapshot has left out.
+fn full_tables(observed: &Observed) -> Vec<String> {
+    let tables = [
+        ("users", observed.omitted_users),
+        ("clients", observed.omitted_clients),
+    ];
+    let full = tables.into_iter().filter(|(_, omitted)| {
+        omitted.has_dropped || omitted.unlisted > 0 && observed.live.is_none()
+    });
+    full.map(|(name, _)| name.to_owned()).collect()
+}
+
 /// The messages over their limit in the last hour that a full list has dropped.
 fn unlisted_oversized(observed: &Observed) -> u64 {
     if observed.oversized.len() < MOST_MESSAGES {
         return 0;
     }
-    let all = observed.all.sent.hour.refused + observed.all.received.hour.refused;
+    let all = (observed.all.sent.hour + observed.all.received.hour)
+        .count()
+        .oversized();
     let listed = observed.oversized.iter().map(|it| it.message.messages);
     all.saturating_sub(listed.sum())
 }
@@ -342,14 +358,6 @@ fn message(message: &NotedMessage) -> MessageReport {
         messages: message.messages,
         is_repeated: message.same_size >= REPEATED,
         age_seconds: message.at.elapsed().as_secs(),
-    }
-}
-
-pub(super) fn count(sums: Sums) -> Count {
-    Count {
-        messages: sums.messages(),
-        bytes: sums.bytes,
-        refused: sums.refused,
     }
 }
 

@@ -13,6 +13,7 @@ use super::attention::Attention;
 use super::busiest::BusiestNow;
 use super::marks::{Closeness, Enforcement};
 use super::records::FoundRecords;
+use super::row_search::FurtherRows;
 use super::search::{FoundBy, Search};
 use super::selector::RowSelector;
 use super::timeline::{SlotReport, TrafficRate};
@@ -89,17 +90,19 @@ pub(crate) struct Report {
     pub(crate) timeline: Option<Latest<Vec<SlotReport>>>,
     pub(crate) enforcement: Enforcement,
     pub(crate) attention: Vec<Attention>,
-    /// The tables that may lack a row.
+    /// The tables in which even a filter may miss a row.
     pub(crate) full_tables: Vec<String>,
     /// Why a filter may find nothing although its client exists.
     pub(crate) no_match_notes: Vec<String>,
     pub(crate) by_user: Vec<GroupReport>,
     pub(crate) by_address: Vec<AddressReport>,
     pub(crate) by_client: Vec<GroupReport>,
-    /// The clients with counters.
-    pub(crate) counted_clients: usize,
-    /// Those of them that `by_client` lacks, because none of their messages has been noted.
-    pub(crate) unnoted_clients: usize,
+    /// The further rows that sizegate has. A filter finds them.
+    pub(crate) unlisted_users: usize,
+    pub(crate) unlisted_clients: usize,
+    /// None unless sizegate has searched all its rows for a filter.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) further: Option<FurtherRows>,
     pub(crate) rules: Vec<RuleReport>,
     pub(crate) unlisted_rules: usize,
     /// For sent and received messages, the other limit below which the refusals are an upper bound.
@@ -122,6 +125,10 @@ pub(crate) struct Report {
 impl Report {
     pub(crate) fn json(&self) -> String {
         json_text(self)
+    }
+
+    pub(crate) fn has_all_clients(&self) -> bool {
+        self.unlisted_clients == 0 && !self.full_tables.iter().any(|it| it == "clients")
     }
 }
 
@@ -301,7 +308,7 @@ pub(crate) struct IdsReport {
 #[cfg_attr(test, derive(ts_rs::TS), ts(rename = "Group"))]
 pub(crate) struct GroupReport {
     pub(crate) name: String,
-    /// The IP address of a client, or the number of listed clients of a user.
+    /// The IP address of a client, or the number of clients of a user.
     pub(crate) from: String,
     /// Whether it is a client without a user name.
     pub(crate) is_anonymous: bool,
@@ -338,7 +345,7 @@ pub(crate) struct GroupReport {
     pub(crate) logins: Option<u64>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) logins_is_lower_bound: bool,
-    /// Whether its figures may lack messages, because a table was full.
+    /// Whether its figures may lack messages, because sizegate has dropped a row while it was away.
     pub(crate) is_lower_bound: Latest<bool>,
     /// Its figures in each vhost, if it has several.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -407,6 +414,14 @@ pub(crate) struct GroupDirection {
     pub(crate) over_other_limits: Option<Latest<Vec<u64>>>,
     #[serde(flatten)]
     pub(crate) traffic: ClientDirection,
+}
+
+impl GroupDirection {
+    /// The oversized messages of the last hour that were really refused; none in a snapshot.
+    pub(crate) fn denied_for_size(&self) -> Option<u64> {
+        let denied = self.denied?.hour.messages;
+        Some(denied.saturating_sub(self.traffic.latest.hour.over_rate))
+    }
 }
 
 /// The messages that clients have sent to an address since the start.

@@ -70,7 +70,7 @@ impl Node<'_> {
         let all = Roster::new(self.clients.iter().copied());
         let refused = ByDirection::new(|direction| {
             let has_refusals =
-                |(_, row): &Member<'_>| row.way(direction).traffic.latest.hour.refused > 0;
+                |(_, row): &Member<'_>| row.way(direction).traffic.latest.hour.oversized() > 0;
             Roster::new(self.clients.iter().copied().filter(has_refusals))
         });
 

@@ -13,7 +13,7 @@ use super::search::index_rows;
 use super::{GroupDirection, GroupReport, Mark, Report, RuleReport, SPAN_SECONDS};
 use crate::services::telemetry::is_near;
 use crate::services::traffic::{
-    ByDirection, Latest, MARKED, MAX_UNSAMPLED, MAX_USERS, MOST_CLIENTS, MOST_MESSAGES, ProblemKind,
+    ByDirection, Latest, MARKED, MAX_UNSAMPLED, MOST_MESSAGES, ProblemKind,
 };
 use crate::tools::shared::text::denied_clients;
 
@@ -74,7 +74,7 @@ pub(super) fn with_marks(mut report: Report) -> Report {
     report.enforcement = enforcement(&report);
     report.attention = attention(&report);
     report.busiest_now = ByDirection::new(|direction| BusiestNow::of(&report, direction));
-    report.full_tables = full_tables(&report);
+    report.full_tables.extend(other_full_tables(&report));
     report.no_match_notes = no_match_notes(&report);
     report.blocked_reason = blocked_reason(&report);
     // The views ask for no suggestion. A script that does needs no terms.
@@ -132,10 +132,8 @@ fn enforcement(report: &Report) -> Enforcement {
     }
 }
 
-fn full_tables(report: &Report) -> Vec<String> {
+fn other_full_tables(report: &Report) -> Vec<String> {
     let tables = [
-        ("users", report.by_user.len() >= MAX_USERS),
-        ("clients", report.counted_clients >= MOST_CLIENTS),
         (
             "addresses",
             report.by_address.iter().any(|row| row.is_shared),
@@ -162,7 +160,7 @@ fn no_match_notes(report: &Report) -> Vec<String> {
         .into_iter()
         .chain(users.any(is_masked).then(|| MASKED.to_owned()))
         .chain(report.advertises_limits.then(|| WITHHELD.to_owned()))
-        .chain([IDLE.to_owned(), SAMPLED.to_owned()])
+        .chain([SAMPLED.to_owned()])
         .collect()
 }
 
@@ -204,8 +202,8 @@ fn refused_earlier(way: &GroupDirection) -> Latest<bool> {
     let is_older = |seconds| way.largest_age_seconds.is_none_or(|age| age >= seconds);
     let Latest { hour, day } = way.traffic.latest;
     Latest {
-        hour: is_over && hour.refused == 0 && is_older(SPAN_SECONDS.hour),
-        day: is_over && day.refused == 0 && is_older(SPAN_SECONDS.day),
+        hour: is_over && hour.oversized() == 0 && is_older(SPAN_SECONDS.hour),
+        day: is_over && day.oversized() == 0 && is_older(SPAN_SECONDS.day),
     }
 }
 
@@ -213,7 +211,6 @@ pub(crate) const WITHHELD: &str =
     "A client may hold back a message over its limit unseen; see --no-advertise.";
 const MASKED: &str =
     "A name that may be a token is shown only by its start, so search for that start.";
-const IDLE: &str = "A connected client is not listed until it has had a message; see --debug-for.";
 pub(crate) const SAMPLED: &str =
     "Messages of up to 8 KiB are only sampled, so a rare address may have no row.";
 /// Stands for the users of a row that several share.

@@ -12,6 +12,7 @@
 //! | `selector` | writes the selector of a client or a user, for the operator to copy |
 //! | `recency` | tells the problems and refusals that are happening from those that have ended |
 //! | `search` | decides by which names a filter finds each row |
+//! | `row_search` | searches all clients and users of a running sizegate, of which a report lists only some |
 //! | `wanted` | reads what was typed, and compares it with single names |
 //! | `records` | searches the records of refusals |
 //! | `latest_ids` | finds the ids of each sum of refusals in the records |
@@ -29,6 +30,7 @@ pub(super) mod observed;
 mod recency;
 pub(super) mod records;
 mod roster;
+pub(super) mod row_search;
 mod rows;
 pub(super) mod search;
 pub(super) mod selector;

@@ -11,8 +11,8 @@ use super::{RuleReport, SourceReport};
 use crate::services::names::ClientKey;
 use crate::services::traffic::sizes::replay;
 use crate::services::traffic::{
-    ClientRow, EarlierStarts, Figures, Latest, LiveFigures, Note, NotedMessage, ProblemKind,
-    ProblemReport, SizeClass, Sums, TimelineCopy, UserSums,
+    ClientRow, EarlierStarts, Figures, Latest, LiveFigures, Note, NotedMessage, Omitted,
+    ProblemKind, ProblemReport, SizeClass, Sums, TimelineCopy, UserSums,
 };
 
 /// The observations.
@@ -52,6 +52,8 @@ pub(crate) struct Observed {
     /// The nodes whose snapshots list each client; empty for a running sizegate.
     pub(crate) nodes_of_clients: HashMap<ClientKey, BTreeSet<String>>,
     pub(crate) users: Vec<UserSums>,
+    pub(crate) omitted_clients: Omitted,
+    pub(crate) omitted_users: Omitted,
     /// The largest first.
     pub(crate) classes: Vec<SizeClass>,
     /// Those that `--since` leaves out. They still show where a later delivery came from.

@@ -4,14 +4,15 @@
 //! These are the sums of its listed clients.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
 
 use policy::{
     AddressSyntax, ClientNames, Direction, Identity, Limit, PROTOCOL_SYNTAXES, VerdictKind,
     VhostSource, split_user,
 };
 
-use super::collect::{Reporter, count, name};
+use super::collect::{Reporter, name};
 use super::marks::{NO_USER, are_several};
 use super::selector::SelectorWriter;
 use super::timeline::TrafficRate;
@@ -19,8 +20,8 @@ use super::{ClientDirection, ClientName, GroupDirection, GroupReport};
 use crate::services::names::without_signatures;
 use crate::services::traffic::Count;
 use crate::services::traffic::{
-    Busiest, ClientRow, Figures, Latest, Load, LoginFigures, MAX_USERS, MOST_CLIENTS, Note, Peaks,
-    Recent, Returning, Sighting, UserSums, join_figures,
+    Busiest, ClientRow, Figures, Latest, Load, LoginFigures, Note, Peaks, Recent, Sighting, Sums,
+    UserSums, join_figures,
 };
 use crate::settings::cli::counted;
 
@@ -41,24 +42,18 @@ struct Usage {
 impl<'a> Rows<'a> {
     pub(super) fn new(reporter: &'a Reporter<'a>, mqtt_vhost: VhostSource) -> Self {
         let observed = reporter.observed;
-        let of_clients = observed.clients.iter().map(|row| &row.peaks);
-        let peaks = of_clients.chain(observed.users.iter().map(|user| &user.peaks));
-        let senders = peaks.filter_map(|peaks| Some(&*peaks.sightings().next()?.note));
-        let returning = observed
-            .live
-            .iter()
-            .flat_map(|live| live.returning_clients.iter().chain(&live.returning_users));
-        let notes = senders.chain(returning.map(|it| &*it.note));
+        let of_clients = observed.clients.iter().filter_map(ClientRow::names);
+        let of_users = observed.users.iter().filter_map(UserSums::names);
+        let notes = of_clients.chain(of_users).map(|note| &**note);
         Self {
             reporter,
             selectors: SelectorWriter::new(notes, mqtt_vhost),
         }
     }
 
-    /// The clients with a noted message, and those that only log in.
     pub(super) fn clients(&self) -> Vec<GroupReport> {
         let observed = self.reporter.observed;
-        let mut groups = Vec::from_iter(observed.clients.iter().filter_map(|row| {
+        let groups = Vec::from_iter(observed.clients.iter().filter_map(|row| {
             let names = name(row.sums.client.clone(), row.sums.peer);
             let nodes = observed.nodes_of_clients.get(&row.sums.client);
             Some(GroupReport {
@@ -66,18 +61,6 @@ impl<'a> Rows<'a> {
                 ..self.client(names, &Usage::of_client(row))?
             })
         }));
-
-        let live = observed.live.iter();
-        for returning in live.flat_map(|live| &live.returning_clients) {
-            let note = &returning.note;
-            let is_listed = |row: &ClientRow| {
-                row.sums.client == note.client && row.peaks.sightings().next().is_some()
-            };
-            if !observed.clients.iter().any(is_listed) {
-                let names = name(note.client.clone(), note.peer);
-                groups.extend(self.client(names, &self.without_messages(returning)));
-            }
-        }
         sorted(groups)
     }
 
@@ -89,21 +72,14 @@ impl<'a> Rows<'a> {
             by_user.entry(name).or_default().push(row);
         }
 
-        let mut users = BTreeMap::new();
-        for user in &observed.users {
-            users.insert(user.name.as_str(), Usage::of_user(user));
-        }
-        for returning in observed.live.iter().flat_map(|live| &live.returning_users) {
-            let name = returning.note.client.user.as_deref().unwrap_or_default();
-            users
-                .entry(name)
-                .or_insert_with(|| self.without_messages(returning));
-        }
-
-        let rows = users.into_iter().filter_map(|(name, usage)| {
-            let clients = by_user.remove(name).unwrap_or_default();
-            let name = if name.is_empty() { NO_USER } else { name };
-            self.user(name, &usage, &clients)
+        let rows = observed.users.iter().filter_map(|user| {
+            let clients = by_user.remove(&*user.name).unwrap_or_default();
+            let name = if user.name.is_empty() {
+                NO_USER
+            } else {
+                &user.name
+            };
+            self.user(name, &Usage::of_user(user), &clients)
         });
         sorted(rows.collect())
     }
@@ -143,7 +119,7 @@ impl<'a> Rows<'a> {
 
     fn user(&self, name: &str, usage: &Usage, clients: &[&ClientRow]) -> Option<GroupReport> {
         let listed = Usage::of_clients(clients);
-        let is_full = self.reporter.observed.clients.len() >= MOST_CLIENTS;
+        let is_full = self.reporter.observed.omitted_clients.lacks_sizes;
         let lacks = |span: fn(Latest<Count>) -> Count| {
             let messages = |usage: &Usage| {
                 span(usage.counts.sent).messages + span(usage.counts.received).messages
@@ -163,7 +139,20 @@ impl<'a> Rows<'a> {
         };
 
         let mut row = GroupReport {
-            from: from(clients),
+            from: match usage.recent {
+                Recent { clients: 0, .. } => from(clients),
+                Recent {
+                    clients,
+                    has_lost_clients: true,
+                    ..
+                } => format!("at least {}", counted(clients, "client")),
+                Recent {
+                    clients: 1,
+                    peer: Some(peer),
+                    ..
+                } => peer.to_string(),
+                Recent { clients, .. } => counted(clients, "client"),
+            },
             selector: self
                 .selectors
                 .of_user(&usage.peaks.sightings().next()?.note),
@@ -206,15 +195,18 @@ impl<'a> Rows<'a> {
         Some(row)
     }
 
-    /// What the rows of users and clients have in common. None until a message has been noted.
+    /// What the rows of users and clients have in common. None for a row of an older snapshot without a note.
     fn group(&self, name: &str, usage: &Usage, clients: &[&ClientRow]) -> Option<GroupReport> {
         let sent = self.way(usage, Direction::ToBroker)?;
         let logins = usage.recent.logins;
         let is_told = match clients {
             [] => self.is_told(&usage.peaks, logins),
-            all => all
-                .iter()
-                .any(|client| self.is_told(&client.peaks, client.recent.logins)),
+            all => all.iter().any(|client| {
+                self.is_told(
+                    &peaks_or_login(&client.peaks, client.names()),
+                    client.recent.logins,
+                )
+            }),
         };
         let protocols = PROTOCOL_SYNTAXES
             .iter()
@@ -237,7 +229,7 @@ impl<'a> Rows<'a> {
             protocol: Vec::from_iter(protocols.map(|(name, _)| *name)).join(","),
             connections: logins.map(|figures| figures.connections),
             logins: logins.map(|figures| figures.logins),
-            logins_is_lower_bound: logins.is_some_and(|figures| figures.is_partial),
+            logins_is_lower_bound: logins.is_some() && usage.recent.is_partial.hour,
             is_lower_bound: usage.recent.is_partial,
             may_withhold: self.reporter.advertises_limits && is_told && sent.traffic.limit > 0,
             by_vhost: Vec::new(),
@@ -292,30 +284,13 @@ impl<'a> Rows<'a> {
                     ))
             })
     }
-
-    /// The figures of a user or a client that has no row in the tables of traffic.
-    fn without_messages(&self, returning: &Returning) -> Usage {
-        let observed = self.reporter.observed;
-        let mut usage = Usage {
-            busiest: Some(Busiest::default()),
-            ..Usage::default()
-        };
-        usage.peaks.add(&Sighting::of(&returning.note));
-        usage.recent.logins = Some(returning.figures);
-        let is_full = observed.clients.len() >= MOST_CLIENTS || observed.users.len() >= MAX_USERS;
-        usage.recent.is_partial = Latest {
-            hour: is_full,
-            day: is_full,
-        };
-        usage
-    }
 }
 
 impl Usage {
     fn of_client(row: &ClientRow) -> Self {
         Self {
-            peaks: row.peaks.clone(),
-            counts: Figures::new(|direction| row.sums.figures.of(direction).map(count)),
+            peaks: peaks_or_login(&row.peaks, row.names()),
+            counts: Figures::new(|direction| row.sums.figures.of(direction).map(Sums::count)),
             busiest: Some(row.busiest),
             recent: row.recent,
         }
@@ -323,7 +298,7 @@ impl Usage {
 
     fn of_user(user: &UserSums) -> Self {
         Self {
-            peaks: user.peaks.clone(),
+            peaks: peaks_or_login(&user.peaks, user.names()),
             counts: user.counts,
             busiest: Some(user.busiest),
             recent: user.recent,
@@ -347,14 +322,20 @@ impl Usage {
     }
 }
 
-fn notes<'a>(usage: &'a Usage, clients: &'a [&ClientRow]) -> impl Iterator<Item = &'a Note> {
-    let peaks = clients
-        .iter()
-        .map(|client| &client.peaks)
-        .chain([&usage.peaks]);
+/// A row without a message gets its limits from the note of its login.
+fn peaks_or_login(peaks: &Peaks, names: Option<&Arc<Note>>) -> Peaks {
+    let mut peaks = peaks.clone();
+    if let Some(login) = names.filter(|_| peaks.sightings().next().is_none()) {
+        peaks.add(&Sighting::of(login));
+    }
     peaks
-        .flat_map(Peaks::sightings)
-        .map(|sighting| &*sighting.note)
+}
+
+fn notes<'a>(usage: &'a Usage, clients: &'a [&ClientRow]) -> impl Iterator<Item = &'a Note> {
+    let peaks = clients.iter().map(|client| &client.peaks);
+    let noted = peaks.chain([&usage.peaks]).flat_map(Peaks::sightings);
+    let logins = clients.iter().flat_map(|client| &client.login);
+    noted.map(|it| &it.note).chain(logins).map(|note| &**note)
 }
 
 fn with_limit(limit: &Limit, counts: Latest<Count>) -> ClientDirection {

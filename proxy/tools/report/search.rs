@@ -457,7 +457,7 @@ fn of_message(message: &MessageReport) -> Terms {
     names
 }
 
-fn of_name(client: &ClientName) -> Terms {
+pub(super) fn of_name(client: &ClientName) -> Terms {
     let names = [&client.user, &client.client, &client.vhost].map(Option::as_ref);
     of_client(&client.name, names, Some(client.peer))
 }
@@ -490,7 +490,7 @@ fn shown(name: &Option<impl Display>) -> Option<&dyn Display> {
     Some(name.as_ref()?)
 }
 
-fn terms(
+pub(super) fn terms(
     kind: impl Display,
     values: impl IntoIterator<Item: Display>,
 ) -> impl Iterator<Item = String> {

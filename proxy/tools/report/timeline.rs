@@ -9,10 +9,10 @@ use super::collect::name;
 use super::marks::NO_USER;
 use super::search::FoundBy;
 use crate::services::traffic::Count;
-use crate::services::traffic::{Latest, Load, Loads, MOST_CLIENTS, Party, Slot, TimelineCopy};
+use crate::services::traffic::{Busy, Latest, Load, Party, Slot, TimelineCopy};
 
 /// The forwarded messages, as an average of about the last ten seconds.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct TrafficRate {
     pub(crate) bytes_per_second: f64,
@@ -73,12 +73,6 @@ pub(crate) struct BusyLists {
     /// All forwarded messages of the slot. The lists count no others.
     #[cfg_attr(test, ts(type = "Load"))]
     pub(crate) forwarded: Load,
-    /// Those of them whose client is unknown, because a table was full. They may belong to any client.
-    #[cfg_attr(test, ts(type = "Load"))]
-    pub(crate) unattributed: Load,
-    /// Those whose user is unknown too.
-    #[cfg_attr(test, ts(type = "Load"))]
-    pub(crate) unattributed_to_users: Load,
 }
 
 /// The part of a user or a client in a slot. Only a client has the optional fields.
@@ -88,6 +82,9 @@ pub(crate) struct BusyReport {
     pub(crate) name: String,
     pub(crate) messages: u64,
     pub(crate) bytes: u64,
+    /// Whether these two may be too low, because sizegate has dropped its row while it was away.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_lower_bound: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) user: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -109,27 +106,17 @@ impl BusyReport {
     }
 }
 
-/// `clients` is the number of listed clients.
-pub(super) fn slots(timeline: &TimelineCopy, clients: usize) -> Latest<Vec<SlotReport>> {
+pub(super) fn slots(timeline: &TimelineCopy) -> Latest<Vec<SlotReport>> {
     let Latest { hour, day } = &timeline.slots;
-    Latest { hour, day }
-        .map(|slots| Vec::from_iter(slots.iter().map(|own| slot(own, timeline, clients))))
+    Latest { hour, day }.map(|slots| Vec::from_iter(slots.iter().map(|own| slot(own, timeline))))
 }
 
-fn slot(slot: &Slot, timeline: &TimelineCopy, clients: usize) -> SlotReport {
+fn slot(slot: &Slot, timeline: &TimelineCopy) -> SlotReport {
     let age = timeline.uptime.saturating_sub(slot.began);
-    // The counters are read one after the other, so their sums differ a little even if all clients have rows.
-    let unknown = |known| match clients < MOST_CLIENTS {
-        true => Loads::default(),
-        false => slot.forwarded.since(known),
-    };
-
     let [senders, receivers] = Direction::ALL.map(|direction| BusyLists {
         users: slot.busy.users.of(direction).iter().map(busy).collect(),
         clients: slot.busy.clients.of(direction).iter().map(busy).collect(),
         forwarded: *slot.forwarded.of(direction),
-        unattributed: *unknown(slot.busy.with_client).of(direction),
-        unattributed_to_users: *unknown(slot.busy.with_user).of(direction),
     });
     SlotReport {
         age_seconds: age.as_secs(),
@@ -142,10 +129,17 @@ fn slot(slot: &Slot, timeline: &TimelineCopy, clients: usize) -> SlotReport {
     }
 }
 
-fn busy((party, load): &(Party, Load)) -> BusyReport {
+fn busy(
+    Busy {
+        party,
+        load,
+        is_partial,
+    }: &Busy,
+) -> BusyReport {
     let figures = BusyReport {
         messages: load.messages,
         bytes: load.bytes,
+        is_lower_bound: *is_partial,
         ..BusyReport::default()
     };
 

@@ -18,6 +18,8 @@ pub(crate) struct TitledTable {
     numbers: usize,
     headings: Vec<String>,
     rows: Vec<Vec<String>>,
+    /// The further rows that its title counts.
+    unlisted: usize,
 }
 
 /// The heading of a column. A terminal writes it in capitals.
@@ -58,7 +60,12 @@ impl TitledTable {
             rows: rows
                 .map(|row| row.into_iter().map(|cell| printable(&cell)).collect())
                 .collect(),
+            unlisted: 0,
         }
+    }
+
+    pub(crate) fn with_unlisted(self, unlisted: usize) -> Self {
+        Self { unlisted, ..self }
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -70,8 +77,12 @@ impl TitledTable {
         let rows: Vec<_> = self.rows.iter().take(most).collect();
         let title = match rows.len() {
             0 => return vec![self.title.clone()],
-            all if all == self.len() => self.title.clone(),
-            some => format!("{} (1-{some} of {})", self.title, self.len()),
+            all if all == self.len() + self.unlisted => self.title.clone(),
+            some => format!(
+                "{} (1-{some} of {})",
+                self.title,
+                self.len() + self.unlisted
+            ),
         };
         let all = || [&self.headings].into_iter().chain(rows.iter().copied());
         let mut widths = vec![0; self.headings.len()];

@@ -11,6 +11,8 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::services::traffic::is_zero;
+
 /// The value of the key `format`.
 pub(super) const FORMAT: &str = "sizegate-snapshot";
 pub(super) const VERSION: u64 = 1;
@@ -39,11 +41,30 @@ pub(super) struct Snapshot {
     pub(super) deliveries: Option<Vec<Class>>,
     pub(super) clients: Vec<Client>,
     pub(super) users: Vec<User>,
+    /// What these two lists lack; none up to 0.3.0.
+    #[serde(default)]
+    pub(super) omitted: Option<OmittedRows>,
     pub(super) oversized: Vec<Oversized>,
     pub(super) largest: Vec<Message>,
     pub(super) problems: Vec<Problem>,
     pub(super) rules: Vec<Rule>,
     pub(super) unlisted_rules: u32,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct OmittedRows {
+    pub(super) clients: Omitted,
+    pub(super) users: Omitted,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Omitted {
+    /// The further rows that the sizegate had.
+    pub(super) unlisted: u32,
+    /// Whether it has dropped a departed row within a day.
+    pub(super) dropped: bool,
+    /// Whether a missing row has ever had messages.
+    pub(super) with_sizes: bool,
 }
 
 /// The sizegate that has made the observations.
@@ -121,6 +142,9 @@ pub(super) struct Sums {
     pub(super) counts: Vec<u64>,
     pub(super) bytes: u64,
     pub(super) over_limit: u64,
+    /// The messages that a rate has refused.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(super) over_rate: u64,
 }
 
 /// The names of a client.
@@ -236,6 +260,12 @@ pub(super) struct Client {
     pub(super) busiest: Ways<Spans<u64>>,
     /// Its largest messages.
     pub(super) peaks: Vec<Note>,
+    /// A note without a message, if it has no `peaks`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) login: Option<Note>,
+    /// The most that were open at once.
+    #[serde(default)]
+    pub(super) most_connections: u32,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -245,6 +275,12 @@ pub(super) struct User {
     pub(super) counts: Spans<Ways<Count>>,
     pub(super) busiest: Ways<Spans<u64>>,
     pub(super) peaks: Vec<Note>,
+    /// A note without a message, if it has no `peaks`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) login: Option<Note>,
+    /// The most that were open at once.
+    #[serde(default)]
+    pub(super) most_connections: u32,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -252,6 +288,9 @@ pub(super) struct Count {
     pub(super) messages: u64,
     pub(super) bytes: u64,
     pub(super) over_limit: u64,
+    /// The messages that a rate has refused.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(super) over_rate: u64,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -16,8 +16,8 @@ use super::format::{self, Spans, Ways};
 use crate::services::names::{ClientKey, bounded};
 use crate::services::traffic::{
     ClientRow, ClientSums, Count, DatedSize, EarlierStarts, Figures, Latest, Load, MAX_LINKED,
-    MAX_OF_KIND, MAX_SHARERS, Note, NotedMessage, Peaks, ProblemReport, RuleSizes, Sighting,
-    SizeClass, Sums, UserSums,
+    MAX_OF_KIND, MAX_SHARERS, Note, NotedMessage, Omitted, Peaks, ProblemReport, RuleSizes,
+    Sighting, SizeClass, Sums, UserSums,
 };
 use crate::tools::report::RuleReport;
 use crate::tools::report::latest_ids::{MAX_IDS, NamedRefusal};
@@ -59,8 +59,11 @@ impl Loader<'_> {
         }
 
         let problems = Vec::from_iter(snapshot.problems.iter().map(|it| self.problem(it)));
+        let stored = snapshot.omitted.as_ref();
 
         Observed {
+            omitted_clients: omitted(stored.map(|it| &it.clients), clients.len() >= 512),
+            omitted_users: omitted(stored.map(|it| &it.users), snapshot.users.len() >= 320),
             has_only_peaks: snapshot.deliveries.is_none(),
             deliveries: snapshot
                 .deliveries
@@ -117,6 +120,8 @@ impl Loader<'_> {
             },
             peers: client.peers.into_iter().collect(),
             peaks: self.peaks(client.peaks),
+            login: client.login.map(|it| self.note(&it)),
+            most_connections: client.most_connections,
             busiest: figures(client.busiest, identity),
             recent: Default::default(),
         }
@@ -126,13 +131,16 @@ impl Loader<'_> {
         let tally = |it: format::Count| Count {
             messages: count(it.messages),
             bytes: it.bytes,
-            refused: count(it.over_limit),
+            refused: count(it.over_limit) + count(it.over_rate),
+            over_rate: count(it.over_rate),
         };
         let Spans { hour, day } = user.counts;
         let spans = |hour, day| Latest { hour, day }.map(tally);
         UserSums {
             name: text(&user.name),
             peaks: self.peaks(user.peaks),
+            login: user.login.map(|it| self.note(&it)),
+            most_connections: user.most_connections,
             counts: Figures {
                 sent: spans(hour.sent, day.sent),
                 received: spans(hour.received, day.received),
@@ -320,11 +328,22 @@ impl Loader<'_> {
     }
 }
 
+/// Up to 0.3.0, a table had a fixed number of rows, and only for senders and receivers.
+fn omitted(stored: Option<&format::Omitted>, would_be_full: bool) -> Omitted {
+    Omitted {
+        unlisted: stored.map_or(0, |it| it.unlisted as usize),
+        has_dropped: stored.map_or(would_be_full, |it| it.dropped),
+        lacks_sizes: stored.map_or(would_be_full, |it| it.with_sizes),
+        lacks_idle: stored.is_none(),
+    }
+}
+
 fn sums(sums: Ways<Spans<format::Sums>>) -> Figures<Sums> {
     let loaded = |sums: format::Sums| Sums {
         counts: std::array::from_fn(|bucket| sums.counts.get(bucket).map_or(0, |&it| count(it))),
         bytes: sums.bytes,
-        refused: count(sums.over_limit),
+        refused: count(sums.over_limit) + count(sums.over_rate),
+        over_rate: count(sums.over_rate),
     };
     figures(sums, loaded)
 }

@@ -36,6 +36,7 @@ pub(crate) use self::union::{NodeLimits, Process};
 use crate::settings::cli::EarlyExit;
 use crate::tools::report::Report;
 use crate::tools::report::collect::{Suggestion, make_report};
+use crate::tools::report::row_search::keep_matches;
 use crate::tools::shared::text::printable;
 use crate::tools::suggest::{Suggested, suggest};
 
@@ -89,6 +90,14 @@ impl Snapshots {
         let (observed, settings) =
             union::unite(self.0, since).map_err(|fault| unusable(&[fault]))?;
         Ok(make_report(observed, &settings, suggestion))
+    }
+
+    /// The report with only the clients and the users that match a filter.
+    pub(crate) fn matches(self, filter: &str) -> Result<Report, EarlyExit> {
+        let (mut observed, settings) =
+            union::unite(self.0, None).map_err(|fault| unusable(&[fault]))?;
+        keep_matches(&mut observed, filter, &settings.policy);
+        Ok(make_report(observed, &settings, Suggestion::Omitted))
     }
 
     /// Only the suggestion, which needs none of the report's rows.

@@ -63,6 +63,8 @@ pub(crate) fn restore(bytes: &[u8], services: &Services) -> Result<Restored, Str
         largest: observed.largest,
         clients: observed.clients,
         users: observed.users,
+        omitted_clients: observed.omitted_clients,
+        omitted_users: observed.omitted_users,
     };
     services.traffic.restore(starts, tables);
     Ok(Restored {

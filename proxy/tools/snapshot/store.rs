@@ -11,7 +11,8 @@ use tokio::time::Instant;
 use super::format::{self, Spans, Ways};
 use crate::services::names::{ClientKey, without_signatures};
 use crate::services::traffic::{
-    Count, Figures, Latest, Load, Note, NotedMessage, Peaks, ProblemReport, SizeClass, Sums,
+    Count, Figures, Latest, Load, Note, NotedMessage, Omitted, Peaks, ProblemReport, SizeClass,
+    Sums,
 };
 use crate::settings::config::differs_on_disk;
 use crate::tools::report::RuleReport;
@@ -34,12 +35,16 @@ pub(crate) fn write(observed: &Observed, policy: &Policy, process: u64) -> Strin
         sums: sums(row.sums.figures),
         busiest: ways(row.busiest, identity),
         peaks: peaks(&row.peaks),
+        login: row.login.as_ref().map(|it| note(it, it.at, reloads)),
+        most_connections: row.most_connections,
     });
     let users = observed.users.iter().map(|user| format::User {
         name: user.name.clone(),
         counts: counts(user.counts),
         busiest: ways(user.busiest, identity),
         peaks: peaks(&user.peaks),
+        login: user.login.as_ref().map(|it| note(it, it.at, reloads)),
+        most_connections: user.most_connections,
     });
     let oversized = observed.oversized.iter().map(|entry| format::Oversized {
         message: message(&entry.message),
@@ -64,6 +69,10 @@ pub(crate) fn write(observed: &Observed, policy: &Policy, process: u64) -> Strin
         deliveries: Some(classes(&observed.deliveries)),
         clients: clients.collect(),
         users: users.collect(),
+        omitted: Some(format::OmittedRows {
+            clients: omitted(observed.omitted_clients),
+            users: omitted(observed.omitted_users),
+        }),
         oversized: oversized.collect(),
         largest: observed.largest.iter().map(message).collect(),
         problems: observed.problems.iter().map(problem).collect(),
@@ -71,6 +80,14 @@ pub(crate) fn write(observed: &Observed, policy: &Policy, process: u64) -> Strin
         unlisted_rules: u32::try_from(observed.unlisted_rules).unwrap_or(u32::MAX),
     };
     in_ascii(serde_json::to_string(&snapshot).expect("all keys are strings"))
+}
+
+fn omitted(omitted: Omitted) -> format::Omitted {
+    format::Omitted {
+        unlisted: u32::try_from(omitted.unlisted).unwrap_or(u32::MAX),
+        dropped: omitted.has_dropped,
+        with_sizes: omitted.lacks_sizes,
+    }
 }
 
 fn source(observed: &Observed, process: u64) -> format::Source {
@@ -132,7 +149,8 @@ fn counts(Figures { sent, received }: Figures<Count>) -> Spans<Ways<format::Coun
     let stored = |it: Count| format::Count {
         messages: it.messages,
         bytes: it.bytes,
-        over_limit: it.refused,
+        over_limit: it.oversized(),
+        over_rate: it.over_rate,
     };
     Spans {
         hour: Ways::of([sent.hour, received.hour], stored),
@@ -150,7 +168,8 @@ fn sums(sums: Figures<Sums>) -> Ways<Spans<format::Sums>> {
         format::Sums {
             counts: sums.counts.into_iter().take(len).collect(),
             bytes: sums.bytes,
-            over_limit: sums.refused,
+            over_limit: sums.count().oversized(),
+            over_rate: sums.over_rate,
         }
     };
     ways(sums, stored)

@@ -56,7 +56,6 @@ impl Node {
         meter.message(message.direction, message.verdict, size);
         traffic.observe(connection, &message);
         traffic.add(connection, &meter, || fields);
-        traffic.add_samples(connection, || fields);
     }
 }
 

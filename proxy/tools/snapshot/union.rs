@@ -241,6 +241,8 @@ fn add_up(parts: Vec<Observed>) -> Observed {
                 .or_default()
                 .extend(nodes);
         }
+        all.omitted_clients = all.omitted_clients.plus(part.omitted_clients);
+        all.omitted_users = all.omitted_users.plus(part.omitted_users);
         all.clients.extend(part.clients);
         all.users.extend(part.users);
         all.classes.extend(part.classes);
@@ -306,6 +308,7 @@ fn add_user(user: &mut UserSums, other: &UserSums) {
         messages: count(one.messages + other.messages),
         bytes: one.bytes.saturating_add(other.bytes),
         refused: count(one.refused + other.refused),
+        over_rate: count(one.over_rate + other.over_rate),
     });
     user.busiest = busier(user.busiest, other.busiest);
     other.peaks.sightings().for_each(|it| user.peaks.add(it));
@@ -317,6 +320,7 @@ fn add_sums(one: Figures<Sums>, other: Figures<Sums>) -> Figures<Sums> {
         Sums {
             counts: sums.counts.map(count),
             refused: count(sums.refused),
+            over_rate: count(sums.over_rate),
             ..sums
         }
     };

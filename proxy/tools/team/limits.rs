@@ -13,8 +13,8 @@ use policy::{
 
 use super::members::{Member, Team};
 use crate::services::Services;
-use crate::services::traffic::Note;
 use crate::services::traffic::sizes::replay::{self, Judge};
+use crate::services::traffic::{Note, RowQuery};
 
 /// One rule, as it applies to some clients of the team. Denials come first, and then the lowest sizes.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -76,10 +76,10 @@ pub(super) fn limits_in_force(team: &Team, services: &Services) -> TeamLimits {
 
     let traffic = &services.traffic;
     let classes = [traffic.size_classes(), traffic.deliveries()].concat();
-    let (clients, users) = (traffic.clients_with_largest(), traffic.users());
+    let (clients, users) = traffic.rows(RowQuery::HEAVIEST);
     let records = services.refusals.records().list().records;
     let mut seen = HashSet::new();
-    for note in replay::notes(&classes, &clients, &users) {
+    for note in replay::notes(&classes, &clients.rows, &users.rows) {
         let member = Member::of_note(note, team, policy);
         if team.has(&member) {
             let client = &note.client;

@@ -45,10 +45,10 @@ fn send_and_leave(site: &mut TestSite, user: &str, id: &str, sizes: &[u64]) {
 
 #[test]
 fn departed_clients_give_way_first_unless_they_are_heavy() {
-    for fleet_comes_at in [0, 899] {
+    for fleet_comes_at in [0, 1_099] {
         let mut site = TestSite::new("");
         send_and_leave(&mut site, "backup", "nightly", &[20_000]);
-        for number in 0..900 {
+        for number in 0..1_100 {
             if number == fleet_comes_at {
                 add_fleet(&mut site, "sensor", 100, 20);
             }
@@ -57,8 +57,8 @@ fn departed_clients_give_way_first_unless_they_are_heavy() {
 
         let report = site.report();
         assert_eq!(row(&report.by_user, "sensor").from, "100 clients");
-        assert_eq!(row(&report.by_user, "script").from, "at least 411 clients");
-        assert_eq!(row(&report.by_user, "script").logins, Some(900));
+        assert_eq!(row(&report.by_user, "script").from, "at least 588 clients");
+        assert_eq!(row(&report.by_user, "script").logins, Some(1_100));
         assert_eq!(
             row(&report.by_client, "backup nightly").connections,
             Some(0)
@@ -81,7 +81,7 @@ fn a_departed_sender_of_a_large_message_outlasts_small_newcomers() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn sorting_finds_a_reconnect_loop_without_messages_beside_a_full_table() {
+async fn sorting_finds_a_reconnect_loop_without_messages_in_a_fleet() {
     let mut site = TestSite::new("");
     add_fleet(&mut site, "sensor", 520, 100);
     for _ in 0..40 {
@@ -91,17 +91,17 @@ async fn sorting_finds_a_reconnect_loop_without_messages_beside_a_full_table() {
     let mut desk = Desk::new(site.report());
     desk.expect("5i", &["LOGINS▾", "> app › loop"]);
     desk.expect("\n", &["mqtt, 0 connections, 40 logins since 00:00 UTC"]);
-    prints(
-        &site,
-        "loop",
-        &["LOGINS FIGURES 0 none", "mqtt 0 40 at least"],
+    let found = site.node.0.report_for(&["loop"]);
+    expect(
+        &everything(&found, "loop").join("\n"),
+        &["mqtt 0 40 Total of these rows: 0 sent"],
     );
     desk.expect("3e", &["CONNS▾", "> sensor", " 520 "]);
 
     for _ in 0..4 {
         site.skip(1_200).await;
     }
-    prints(&site, "loop", &["Nothing matches"]);
+    assert_eq!(site.node.0.all_matches("loop").by_client[0].logins, Some(0));
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn anonymous_clients_lead_a_slot_together() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slot_names_a_newcomer_without_a_row() {
+async fn a_slot_names_a_newcomer_among_heavier_clients() {
     for (direction, messages, others) in [
         (ToBroker, 1, 0),
         (Direction::ToClient, 400, 0),
@@ -136,19 +136,7 @@ async fn a_slot_names_a_newcomer_without_a_row() {
         for busiest in [&lists.users[0], &lists.clients[0]] {
             assert_eq!((&*busiest.name, busiest.bytes), ("new", 400_000));
         }
-        assert_eq!(lists.unattributed.bytes > 0, others > 0);
     }
-}
-
-#[test]
-fn a_slot_shows_the_share_that_it_cannot_attribute() {
-    let mut site = TestSite::new("");
-    add_fleet(&mut site, "", 600, 100);
-    prints(
-        &site,
-        "",
-        &["MOST MESSAGES UNATTRIBUTED", "device-0 (?)", "! 0%"],
-    );
 }
 
 #[tokio::test(start_paused = true)]

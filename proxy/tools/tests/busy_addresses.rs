@@ -171,9 +171,13 @@ fn a_busy_address_beside_a_full_table_has_a_marked_row() {
     }
     site.pass(["", "u", "c"], ToBroker, "plant/777", &[10; 15]);
 
-    let text = everything(&site.report(), "").join("\n");
+    let text = everything(&site.report(), "plant").join("\n");
     expect(
         &text,
-        &["10 none 0 plant/777 u 15 150 at least", "plant/… u - -"],
+        &[
+            "10 none 0 plant/777 u 15 150 at least",
+            "plant/… u - -",
+            "The table of addresses is full",
+        ],
     );
 }

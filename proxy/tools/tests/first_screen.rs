@@ -6,7 +6,7 @@ use policy::Direction::{ToBroker, ToClient};
 use serde_json::json;
 
 use super::site::TestSite;
-use crate::services::traffic::MOST_CLIENTS;
+use crate::services::traffic::MAX_LISTED;
 use crate::tools::top::once::everything;
 use crate::tools::top::screen::tests::{Desk, expect};
 
@@ -59,7 +59,7 @@ fn long_names_leave_room_for_their_shares() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_client_is_named_without_traffic_or_if_an_unknown_one_could_be_busier() {
+async fn the_busiest_client_is_named_while_there_is_traffic_and_with_its_equals() {
     let site = flood();
     for _ in 0..11 {
         site.skip(1).await;
@@ -68,13 +68,22 @@ async fn no_client_is_named_without_traffic_or_if_an_unknown_one_could_be_busier
 
     let mut site = TestSite::new("");
     site.pass(["", "fleet", "early"], ToBroker, "t", &[100; 50]);
-    for number in 0..2 * MOST_CLIENTS {
+    for number in 0..2 * MAX_LISTED {
         site.send("fleet", &number.to_string(), "t", 100);
     }
-    Desk::new(site.report()).expect("", &["!Now:", "!% of"]);
+    Desk::new(site.report()).expect("", &["Now: fleet › early 4% of messages", "!as busy"]);
+    for number in 0..39 {
+        site.pass(
+            ["", "fleet", &number.to_string()],
+            ToBroker,
+            "t",
+            &[100; 40],
+        );
+    }
+    Desk::new(site.report()).expect("", &["early (at least 39 others about as busy) 1% of"]);
 
     site.pass(["", "fleet", "flood"], ToBroker, "t", &[100; 10_000]);
-    Desk::new(site.report()).expect("", &["Now: fleet › flood 90% of messages"]);
+    Desk::new(site.report()).expect("", &["Now: fleet › flood 79% of messages"]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -8,7 +8,7 @@ use super::site::TestSite;
 use crate::services::names::ConnectionFields;
 use crate::services::telemetry::{QuotaEvent, Restraint};
 use crate::services::traffic::tests::fields_of;
-use crate::services::traffic::{MOST_CLIENTS, MOST_MESSAGES, ProblemKind};
+use crate::services::traffic::{MAX_LISTED, MOST_MESSAGES, ProblemKind};
 use crate::tools::report::collect::Suggestion;
 use crate::tools::snapshot::Snapshots;
 use crate::tools::top::once::everything;
@@ -120,7 +120,7 @@ fn a_client_is_named_without_its_listed_refusal_but_not_for_a_part_of_the_refusa
 #[test]
 fn a_full_table_of_clients_does_not_hide_the_refused_one() {
     let mut site = TestSite::new("--max-message-size 1Ki");
-    for number in 0..2 * MOST_CLIENTS {
+    for number in 0..2 * MAX_LISTED {
         site.pass(
             ["", "sensor", &number.to_string()],
             ToBroker,

@@ -124,7 +124,6 @@ impl Site {
             );
         }
         traffic.add(connection, &meter, || fields);
-        traffic.add_samples(connection, || fields);
         self.messages.push(message);
     }
 

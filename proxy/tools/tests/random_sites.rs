@@ -1,7 +1,7 @@
 //! Compares the tools with the plain list of all messages, on seeded sites. `SITES=500` plays more of them.
 
 use super::*;
-use crate::services::traffic::MOST_CLIENTS;
+use crate::services::traffic::MAX_LISTED;
 
 /// SplitMix64.
 pub(super) struct Dice(pub(super) u64);
@@ -148,8 +148,8 @@ async fn an_all_clear_is_never_wrong_and_a_change_that_lowers_nothing_is_never_d
             site.permitted_by(&file.text(1)),
         );
         let observed = &processes[0].observed;
-        assert_eq!(observed.clients.len() == MOST_CLIENTS, users == 700);
-        assert!(observed.classes.len() < 1_400 && observed.users.len() <= 320);
+        assert_eq!(observed.clients.len() == MAX_LISTED, users == 700);
+        assert!(observed.classes.len() < 1_400 && observed.users.len() <= MAX_LISTED);
         for factor in [1, 2] {
             let output = planned(&processes, &(file.text(factor) + dry_run));
             if output.starts_with(REJECTED) {

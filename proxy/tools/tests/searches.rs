@@ -6,7 +6,7 @@ use policy::Direction::ToBroker;
 use tokio::time::advance;
 
 use super::site::TestSite;
-use crate::services::traffic::MOST_CLIENTS;
+use crate::services::traffic::MAX_LISTED;
 use crate::services::traffic::tests::fields_of;
 use crate::tools::report::records::{MAX_FOUND, MAX_NEWEST};
 use crate::tools::top::once::everything;
@@ -109,18 +109,33 @@ fn a_topic_never_has_the_figures_of_its_senders() {
 #[test]
 fn a_client_without_a_row_is_not_taken_for_those_with_a_longer_name() {
     let mut site = TestSite::new("");
-    for number in 1_900..1_900 + MOST_CLIENTS {
+    for number in 1_900..1_900 + MAX_LISTED {
         site.send("fleet", &format!("dev-{number}"), "t", 100);
     }
-    let missing = "\"dev-190\" has no row among the clients, whose table is full.";
+    let missing = "\"dev-190\" has no row among the clients.";
     connected(&site).expect("/dev-190\n", &[missing, "dev-1902", "!Total"]);
     let printed = everything(&site.report(), "dev-190").join("\n");
     expect(&printed, &[missing, "!Total"]);
-    connected(&site).expect(
-        "/dev-1902\n",
-        &["Total of these rows: ≥100 sent", "!no row"],
-    );
+    connected(&site).expect("/dev-1902\n", &["Total of these rows: 100 sent", "!no row"]);
     connected(&site).expect("/dev-1902\n3", &["no row among the users", "!Total"]);
+}
+
+#[test]
+fn a_level_of_a_topic_is_an_exact_match() {
+    let mut site = TestSite::new("");
+    site.send("fleet", "cam-3", "cameras/cam-3/image", 100);
+    let printed = everything(&site.report(), "cam-3").join("\n");
+    expect(&printed, &["cameras/cam-3/image", "!among the addresses"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_size_from_before_a_restart_has_its_age() {
+    let mut site = TestSite::new("");
+    site.send("fleet", "cam-3", "t", 150_000);
+    site.skip(120).await;
+    site.restart("", 0);
+    site.send("fleet", "cam-3", "t", 200);
+    connected(&site).expect("5", &["146.5Ki (2m)"]);
 }
 
 #[test]

@@ -122,7 +122,15 @@ impl TestSite {
         }
         facts.services.metrics.protocol("mqtt").add_turn(&meter);
         traffic.add(connection, &meter, || fields);
-        traffic.add_samples(connection, || fields);
+    }
+
+    /// A rate refuses a message.
+    pub(crate) fn exceed_rate(&mut self, names: [&str; 3], size: u64) {
+        self.pass(names, Direction::ToBroker, "", &[]);
+        let connection = self.connections.get_mut(&names.map(String::from));
+        let traffic = &self.node.0.services.traffic;
+        traffic.add_over_rate(connection.unwrap(), size);
+        self.pass(names, Direction::ToBroker, "", &[]);
     }
 
     /// Lists and records a refusal without a connection.

@@ -86,12 +86,14 @@ impl<'a> Filter<'a> {
         }
     }
 
-    /// How well it matches the name or the vhost of an address.
+    /// How well it matches the name, a level or the vhost of an address.
     pub(super) fn address_match(&self, row: &AddressReport) -> Match {
         let vhosts = row.vhosts.iter().map(|it| (SelectorKind::Vhost, it));
         let own = vhosts.chain([(SelectorKind::Address, &row.address)]);
-        self.wanted
-            .compare(own.map(|(kind, name)| format!("{kind}:{name}")))
+        let own = own.map(|(kind, name)| format!("{kind}:{name}"));
+        // A device's name is often one level of its topics.
+        let levels = row.address.split('/').map(|level| format!("text:{level}"));
+        self.wanted.compare(own.chain(levels))
     }
 
     /// The first table with the best match of a row's own names.

@@ -31,7 +31,7 @@ pub(super) const LOGINS: Heading = Heading::number("Logins");
 pub(super) const ESTIMATED_MESSAGES: Heading = Heading::number("Est. msgs");
 pub(super) const ESTIMATED_BYTES: Heading = Heading::number("Est. bytes");
 pub(super) const PROTOCOL: Heading = Heading::text("Protocol");
-pub(super) const UNATTRIBUTED: Heading = Heading::number("Unattributed");
+pub(super) const OVER_RATE: Heading = Heading::number("Over rate");
 pub(super) const UTC: Heading = Heading::number("UTC");
 pub(super) const BYTE_RATE: Heading = Heading::number("Rate");
 pub(super) const MESSAGE_RATE: Heading = Heading::number("Msg rate");
@@ -71,7 +71,8 @@ pub(super) const OUTAGES: [ProblemKind; 2] = [
 ];
 
 /// The labels of `sizegate_throttled_total` that are no plain words.
-pub(super) const EVENT_TEXTS: [(&str, &str); 6] = [
+pub(super) const EVENT_TEXTS: [(&str, &str); 7] = [
+    ("would-refuse", "would be refused"),
     ("would-delay", "would be delayed"),
     ("would-hold", "would be held"),
     ("full", "with a full read-ahead"),
@@ -82,10 +83,11 @@ pub(super) const EVENT_TEXTS: [(&str, &str); 6] = [
 
 /// Each row fits a line of 80 characters.
 #[rustfmt::skip]
-const MEANINGS: [(&[Heading], &str); 15] = [
+const MEANINGS: [(&[Heading], &str); 16] = [
     (&[LARGEST], "the largest message (and its age); for a rule, the largest allowed"),
     (&[LIMIT], "the limit of that message, or the amount of a rule"),
     (&[OVER], "messages over their limit, also in a dry run; for a rate, waits"),
+    (&[OVER_RATE], "those of them that a rate has refused"),
     (&[MESSAGES], "all messages; a terminal adds up sent and received ones"),
     (&[PER_SECOND], "the most messages in one second; choose a rate above it"),
     (&[SENT], "bytes that the client has sent, including refused messages"),
@@ -105,7 +107,7 @@ const MARKS: [(&str, &str); 10] = [
     ("0, but near", "a message of the last 35 days reached 80 % (too low: over 100 %)"),
     ("ended", "it has not happened for over two minutes, but stays listed for an hour"),
     ("at most", "includes messages that a rule may allow"),
-    ("≥, at least", "may be too low: a table was full, or small messages are sampled"),
+    ("≥, at least", "may be too low: a row was dropped, or small messages are sampled"),
     ("since reload", "messages over the default from before the reload are missing"),
     ("-", "no such message in this time"),
     ("<1%", "a share of all sent messages and bytes that is too small to estimate"),
@@ -124,12 +126,11 @@ pub(super) const ON_SCREEN: [(Heading, &str); 4] = [
 ];
 
 #[rustfmt::skip]
-const OF_TIMELINE: [(&[Heading], &str); 5] = [
+const OF_TIMELINE: [(&[Heading], &str); 4] = [
     (&[UTC], "the time of day at which a slot of the timeline began"),
     (&[BYTE_RATE], "forwarded bytes a second, on average in a slot of the timeline"),
     (&[MESSAGE_RATE], "forwarded messages a second in that slot"),
     (&[MOST_BYTES], "its busiest user or client; likewise MOST MESSAGES"),
-    (&[UNATTRIBUTED], "the share from unknown clients; it may outweigh a name with (?)"),
 ];
 
 /// The terms of a terminal, each with its meaning.

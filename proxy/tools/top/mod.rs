@@ -16,14 +16,16 @@ mod terminal;
 pub(super) mod tests;
 
 use std::io::{IsTerminal, stdin, stdout};
+use std::slice;
 use std::time::SystemTime;
 
+use self::filter::Filter;
 use self::once::everything;
 use self::screen::Screen;
 use crate::settings::cli::EarlyExit;
 use crate::settings::cli::subcommands::{TopArgs, refuse_address_beside_snapshots};
 use crate::tools::live::ask::Instance;
-use crate::tools::live::facts::LiveQuestion;
+use crate::tools::live::facts::{LiveQuestion, LiveSearch};
 use crate::tools::report::Report;
 use crate::tools::report::collect::Suggestion;
 use crate::tools::snapshot::Snapshots;
@@ -31,28 +33,45 @@ use crate::tools::snapshot::Snapshots;
 /// Runs `sizegate top` with parsed flags.
 pub(crate) fn show(args: &TopArgs) -> Result<(), EarlyExit> {
     refuse_address_beside_snapshots(args.listen.as_deref(), &args.from)?;
-    if args.json && args.filter.is_some() {
-        return Err(EarlyExit::usage([
-            "--json prints all facts; use --filter with --once or in a terminal",
-        ]));
-    }
+    let filter = args.filter.as_deref().unwrap_or_default().trim();
 
     if !args.from.is_empty() {
         let snapshots = Snapshots::read(&args.from)?;
-        if args.json {
-            let report = snapshots.report(Suggestion::Included, None)?;
-            return Err(EarlyExit::done(report.json()));
-        }
-        return present(args, snapshots.report(Suggestion::Omitted, None)?, None);
+        return match (args.json, filter) {
+            (true, "") => Err(EarlyExit::done(
+                snapshots.report(Suggestion::Included, None)?.json(),
+            )),
+            (true, _) => Err(matches_as_json(snapshots.matches(filter)?, filter)),
+            (false, _) => present(args, snapshots.report(Suggestion::Omitted, None)?, None),
+        };
     }
 
     let instance = Instance::find("top", args.listen.as_deref())?;
-    if args.json {
-        return Err(EarlyExit::done(
+    match (args.json, filter) {
+        (true, "") => Err(EarlyExit::done(
             instance.json(LiveQuestion::Report(Suggestion::Included))?,
-        ));
+        )),
+        (true, _) => Err(matches_as_json(
+            instance.report_for(LiveSearch::AllMatches, filter)?,
+            filter,
+        )),
+        (false, _) => present(
+            args,
+            instance.report_for(LiveSearch::Report, filter)?,
+            Some(instance),
+        ),
     }
-    present(args, instance.report(Suggestion::Omitted)?, Some(instance))
+}
+
+/// The report has only the matching clients and users already. No index points into its addresses.
+fn matches_as_json(mut report: Report, filter: &str) -> EarlyExit {
+    let filter = Filter::new(&report, filter);
+    let rows = report.by_address.iter();
+    let are_kept =
+        Vec::from_iter(rows.map(|row| !filter.addresses(slice::from_ref(row)).is_empty()));
+    let mut are_kept = are_kept.into_iter();
+    report.by_address.retain(|_| are_kept.next() == Some(true));
+    EarlyExit::done(report.json())
 }
 
 /// Prints a report, or draws it until the user quits.

@@ -30,36 +30,38 @@ pub(crate) fn everything(report: &Report, filter: &str) -> Vec<String> {
         .retain(|it| it.cell(MESSAGE_RATE) != "0" || it.cell(OVER) != "0");
 
     let others = [
-        (traffic::users(scope), ALL),
-        (addresses::addresses(scope, Sort::Largest), ALL),
-        (traffic::clients(scope), PRINTED_CLIENTS),
-        (limits::rules(scope), ALL),
-        (limits::largest(scope), ALL),
-        (limits::other_limits(scope), ALL),
-        (slots, ALL),
+        traffic::users(scope),
+        addresses::addresses(scope, Sort::Largest),
+        traffic::clients(scope),
+        limits::rules(scope),
+        limits::largest(scope),
+        limits::other_limits(scope),
+        slots,
     ];
+    let most = if scope.filter.is_empty() {
+        PRINTED
+    } else {
+        ALL
+    };
 
     let records = records::records(scope);
-    let mut all = troubles
-        .iter()
-        .chain([&records])
-        .chain(others.iter().map(|(listing, _)| listing));
+    let mut all = troubles.iter().chain([&records]).chain(&others);
     let note = match !scope.filter.is_empty() && all.all(|listing| listing.rows.is_empty()) {
         true => Some(scope.no_match()),
         false => report.advertises_limits.then(|| vec![WITHHELD.to_owned()]),
     };
 
     let mut sections = vec![vec![headline(report)]];
-    sections.extend(troubles.iter().map(|it| table(it).lines(ALL)));
+    sections.extend(troubles.iter().map(|it| table(it).lines(most)));
     sections.extend(note);
     // A search for an id finds nothing else, so it needs to know which records exist even if none matches.
     if !records.rows.is_empty() || !scope.filter.is_empty() && records.total.is_some() {
         sections.extend(records.caveat.clone().map(|caveat| vec![caveat]));
-        sections.push(section(&records, ALL));
+        sections.push(section(&records, most));
     }
-    for (listing, most) in &others {
+    for listing in &others {
         sections.extend(listing.caveat.clone().map(|caveat| vec![caveat]));
-        sections.push(section(listing, *most));
+        sections.push(section(listing, most));
     }
     sections.extend(busiest_addresses(scope, Sort::Messages));
     sections.extend(busiest_addresses(scope, Sort::Bytes));
@@ -118,6 +120,7 @@ fn table(listing: &Listing<'_>) -> TitledTable {
         cells.chain(is_bound(row).then(|| "at least".to_owned()))
     });
     TitledTable::new(&listing.title, [&headings, note.as_slice()].concat(), rows)
+        .with_unlisted(listing.unlisted)
 }
 
 /// The snapshots; none for a running sizegate.
@@ -141,5 +144,6 @@ fn sources(report: &Report) -> Option<TitledTable> {
 }
 
 const ALL: usize = usize::MAX;
-const PRINTED_CLIENTS: usize = 20;
+/// The rows of each table without a filter.
+const PRINTED: usize = 20;
 const PRINTED_BUSIEST: usize = 5;

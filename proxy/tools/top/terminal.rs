@@ -6,8 +6,8 @@ use std::env::var_os;
 use std::io::{self, IsTerminal, Stdout, stdin, stdout};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
-use std::thread::{sleep, spawn};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, SyncSender, channel, sync_channel};
+use std::thread::spawn;
 use std::time::{Duration, SystemTime};
 
 use ratatui::backend::CrosstermBackend;
@@ -33,8 +33,8 @@ use signal_hook::low_level::emulate_default_handler;
 use super::keys::{KeyDecoder, Typed};
 use super::screen::Screen;
 use crate::tools::live::ask::Instance;
+use crate::tools::live::facts::LiveSearch;
 use crate::tools::report::Report;
-use crate::tools::report::collect::Suggestion;
 use crate::tools::report::records::FoundRecords;
 
 enum Input {
@@ -65,12 +65,17 @@ pub(super) fn run(screen: Screen, instance: Option<Instance>) -> io::Result<()> 
                 _ = keys.send(Input::Closed);
             }
         });
-        let (searches, filters) = channel();
+        let [(for_records, searches), (for_rows, filters)] = [channel(), channel()];
         if let Some(instance) = instance {
-            keep_searching(instance.clone(), filters, sender.clone());
-            keep_asking(instance, sender.clone());
+            keep_searching(instance.clone(), searches, sender.clone());
+            keep_asking(
+                instance,
+                screen.filter().to_owned(),
+                filters,
+                sender.clone(),
+            );
         }
-        interact(&mut terminal, screen, &inputs, &searches)
+        interact(&mut terminal, screen, &inputs, [&for_records, &for_rows])
     });
     has_ended.store(true, Relaxed);
 
@@ -88,9 +93,10 @@ fn interact(
     terminal: &mut FullScreen,
     mut screen: Screen,
     inputs: &Receiver<Input>,
-    searches: &Sender<String>,
+    [for_records, for_rows]: [&Sender<String>; 2],
 ) -> io::Result<Option<i32>> {
     let parent = getppid();
+    let mut asked_for = screen.filter().to_owned();
     loop {
         // The script that has started `top` was killed, and a shell may have taken the terminal back.
         if getppid() != parent || tcgetpgrp(stdin()).is_ok_and(|owner| owner != getpgrp()) {
@@ -99,7 +105,11 @@ fn interact(
 
         terminal.draw(&mut screen)?;
         if let Some(filter) = screen.next_search() {
-            _ = searches.send(filter);
+            _ = for_records.send(filter);
+        }
+        if screen.filter() != asked_for {
+            screen.filter().clone_into(&mut asked_for);
+            _ = for_rows.send(asked_for.clone());
         }
 
         match inputs.recv_timeout(REDRAW) {
@@ -184,11 +194,24 @@ fn read_keys(sender: &SyncSender<Input>, has_ended: &AtomicBool) -> io::Result<(
     }
 }
 
-fn keep_asking(instance: Instance, sender: SyncSender<Input>) {
+/// Asks regularly, and at once for a new filter, because a report has only the heaviest rows and the matches.
+fn keep_asking(
+    instance: Instance,
+    mut filter: String,
+    filters: Receiver<String>,
+    sender: SyncSender<Input>,
+) {
     spawn(move || {
         loop {
-            sleep(REFRESH);
-            let report = instance.report(Suggestion::Omitted).ok().map(Box::new);
+            match filters.recv_timeout(REFRESH) {
+                Ok(new) => filter = filters.try_iter().last().unwrap_or(new),
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => return,
+            }
+            let report = instance
+                .report_for(LiveSearch::Report, &filter)
+                .ok()
+                .map(Box::new);
             if sender.send(Input::Answer(report)).is_err() {
                 return;
             }

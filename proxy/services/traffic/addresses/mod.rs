@@ -2,7 +2,7 @@
 //!
 //! The [`lottery`] draws the messages. Each is added to the counter of its address, without a lock or an allocation. Only
 //! an address without a counter is noted, after the turn. Its hash chooses a bucket of [`BUCKET_ROWS`], in which it
-//! replaces the [`lightest`] row and inherits that one's weight, as a client does in [`clients`](super::senders::clients). So a
+//! replaces the [`lightest`] row and inherits that one's weight. So a
 //! busy address keeps its row among any number of rare ones.
 //!
 //! For an address with a tenth of all messages or bytes, the estimate is typically right within 10 %, and only very
@@ -14,6 +14,7 @@ mod lottery;
 #[cfg(test)]
 mod tests;
 
+use std::cmp::Reverse;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 
@@ -23,7 +24,6 @@ use self::lottery::{Lottery, SiteVolume};
 use super::figures::SharedLoad;
 use super::figures::history::{History, Period};
 use super::intake::note::SampledMessage;
-use super::senders::weight::{Weight, lightest};
 use super::{Load, Note, lock};
 use crate::services::hashed::{QuickHasher, fold};
 use crate::services::names::{ConnectionFields, LONGEST};
@@ -54,7 +54,7 @@ struct LoadRow {
     note: Arc<Note>,
     before: History<Load>,
     /// What it has inherited in this period.
-    handicap: Weight,
+    handicap: Load,
 }
 
 /// The state of one connection.
@@ -126,9 +126,7 @@ impl AddressLoads {
             return;
         }
         if newcomers.len() >= MAX_ADDRESSES {
-            let weights = newcomers
-                .iter()
-                .map(|known| Weight::default().plus(known.load));
+            let weights = newcomers.iter().map(|known| known.load);
             let (at, _) =
                 lightest(weights.enumerate().collect(), MAX_ADDRESSES / 2).expect("a full list");
             newcomers.remove(at);
@@ -213,7 +211,7 @@ impl AddressLoads {
         for (counter, place) in self.counters.iter().zip(lock(&self.rows).iter_mut()) {
             let Some(row) = place else { continue };
             row.before.begin(Period::Hour, counter.load.read());
-            row.handicap = Weight::default();
+            row.handicap = Load::default();
 
             let load = row.in_hour(counter);
             all = all.plus(load);
@@ -284,6 +282,21 @@ impl LoadRow {
     fn in_hour(&self, counter: &Counter) -> Load {
         counter.load.read().since(self.before.earliest().hour)
     }
+}
+
+/// The row that leaves next, and the weight that its successor inherits.
+///
+/// Bytes and messages both load a broker. So up to `chatty` rows stay for their messages, and of the others, the one with the
+/// fewest bytes leaves.
+fn lightest<K>(mut rows: Vec<(K, Load)>, chatty: usize) -> Option<(K, Load)> {
+    let mut counts = Vec::from_iter(rows.iter().map(|(_, weight)| Reverse(weight.messages)));
+    let rank = chatty.min(counts.len().checked_sub(1)?);
+    let (_, Reverse(messages), _) = counts.select_nth_unstable(rank);
+    // A single message earns no row, so that a quiet site keeps all rows for the most bytes.
+    let messages = MESSAGE.max(*messages);
+    rows.retain(|(_, weight)| weight.messages <= messages);
+    let (row, weight) = rows.into_iter().min_by_key(|(_, weight)| weight.bytes)?;
+    Some((row, Load { messages, ..weight }))
 }
 
 /// The index at which the bucket of an owner begins.

@@ -42,8 +42,6 @@ impl Sender {
         }
         self.traffic
             .add(&mut self.connection, &meter, || self.fields);
-        self.traffic
-            .add_samples(&mut self.connection, || self.fields);
         shown
     }
 }

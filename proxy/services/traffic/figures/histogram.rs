@@ -23,10 +23,7 @@ impl SizeHistogram {
     pub(crate) fn add(&self, seen: &Histogram, messages: u64) {
         match messages {
             0 => return,
-            1 => {
-                let count = self.counts.get(Histogram::bucket(seen.sum));
-                count.map(|count| count.fetch_add(1, Relaxed));
-            }
+            1 => return self.add_one(seen.sum),
             _ => {
                 for (total, &count) in self.counts.iter().zip(&seen.counts) {
                     if count != 0 {
@@ -38,10 +35,11 @@ impl SizeHistogram {
         self.sum.fetch_add(plausible(seen.sum), Relaxed);
     }
 
-    /// Begins at zero again.
-    pub(crate) fn clear(&self) {
-        let numbers = self.counts.iter().chain([&self.sum]);
-        numbers.for_each(|number| number.store(0, Relaxed));
+    #[inline]
+    pub(crate) fn add_one(&self, size: u64) {
+        let count = self.counts.get(Histogram::bucket(size));
+        count.map(|count| count.fetch_add(1, Relaxed));
+        self.sum.fetch_add(plausible(size), Relaxed);
     }
 
     /// The bytes of all messages.

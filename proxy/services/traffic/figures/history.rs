@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use gate::Histogram;
 
-use crate::services::traffic::{Figures, Latest, Load, Loads};
+use crate::services::traffic::{Count, Figures, Latest, Load, Loads};
 
 /// Messages in one direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -14,14 +14,25 @@ pub(crate) struct Sums {
     pub counts: [u64; Histogram::BUCKETS],
     /// Their bytes.
     pub bytes: u64,
-    /// Messages over their limit.
+    /// Messages over a size limit or beyond a rate.
     pub refused: u64,
+    /// Those of them that were beyond a rate.
+    pub over_rate: u64,
 }
 
 impl Sums {
     /// The number of messages.
     pub(crate) fn messages(&self) -> u64 {
         self.counts.iter().sum()
+    }
+
+    pub(crate) fn count(self) -> Count {
+        Count {
+            messages: self.messages(),
+            bytes: self.bytes,
+            refused: self.refused,
+            over_rate: self.over_rate,
+        }
     }
 
     /// The number of messages with more than this many bytes: one of [`Histogram::BOUNDS`].
@@ -42,6 +53,7 @@ impl Sums {
         }
         self.bytes = change(self.bytes, other.bytes);
         self.refused = change(self.refused, other.refused);
+        self.over_rate = change(self.over_rate, other.over_rate);
         self
     }
 }
@@ -94,8 +106,23 @@ impl<T: Copy> History<T> {
     }
 }
 
-/// A history of the highest value in each period, instead of sums.
+/// A history of the amount or of the highest value in each period, instead of the sums before it.
 impl History<u64> {
+    /// Adds to the amount of the current periods.
+    pub(crate) fn add(&mut self, amount: u64) {
+        let ([hour, ..], [day, ..]) = (&mut self.hour, &mut self.day);
+        *hour += amount;
+        *day += amount;
+    }
+
+    /// The amount of the last hour and of the last day.
+    pub(crate) fn sum(&self) -> Latest<u64> {
+        Latest {
+            hour: self.hour.iter().sum(),
+            day: self.day.iter().sum(),
+        }
+    }
+
     /// Records a value of the current periods.
     pub(crate) fn raise(&mut self, value: u64) {
         let ([hour, ..], [day, ..]) = (&mut self.hour, &mut self.day);
@@ -123,59 +150,19 @@ impl History<Loads> {
     }
 }
 
-/// The history of [`Sums`]. It omits the buckets without messages, because most clients use only a few of them.
-#[derive(Debug, Default)]
-pub(crate) struct SumsHistory {
-    /// Each with its index in [`Sums::counts`].
-    counts: Vec<(usize, History<u64>)>,
-    bytes: History<u64>,
-    refused: History<u64>,
-}
-
-impl SumsHistory {
-    /// Keeps the sums at the beginning of a period.
-    pub(crate) fn begin(&mut self, period: Period, sums: Sums) {
-        self.bytes.begin(period, sums.bytes);
-        self.refused.begin(period, sums.refused);
-
-        for (bucket, count) in sums.counts.into_iter().enumerate() {
-            let known = self.counts.iter_mut().find(|(index, _)| *index == bucket);
-            if let Some((_, history)) = known {
-                history.begin(period, count);
-            } else if count > 0 {
-                let mut history = History::default();
-                history.begin(period, count);
-                self.counts.reserve_exact(1);
-                self.counts.push((bucket, history));
-            }
-        }
-    }
-
+impl History<Sums> {
     /// The messages of the last hour and of the last day.
     pub(crate) fn latest(&self, now: Sums) -> Latest<Sums> {
-        Latest::new(|period| {
-            let mut earlier = Sums {
-                bytes: *self.bytes.earliest().of(period),
-                refused: *self.refused.earliest().of(period),
-                ..Sums::default()
-            };
-            for (bucket, history) in &self.counts {
-                if let Some(count) = earlier.counts.get_mut(*bucket) {
-                    *count = *history.earliest().of(period);
-                }
-            }
-            now - earlier
-        })
+        self.earliest().map(|earlier| now - earlier)
     }
 }
 
-/// Whether the sums of each span may include the minute `then`. Minutes count from 1, and 0 is never.
-pub(crate) fn may_cover(then: u32, now: u32) -> Latest<bool> {
-    let seconds = u64::from(now.saturating_sub(then)) * 60;
-    Latest {
-        hour: then > 0 && seconds <= HOUR_PERIODS as u64 * Period::Hour.seconds(),
-        day: then > 0 && seconds <= DAY_PERIODS as u64 * Period::Day.seconds(),
-    }
+/// Whether the sums of each span may include the period `then`. Both are numbers of a [`Period::Hour`].
+pub(crate) fn may_cover(then: Option<u32>, now: u32) -> Latest<bool> {
+    Latest::new(|span| {
+        let seconds = |then| u64::from(now - then) * Period::Hour.seconds();
+        then.is_some_and(|then| seconds(then) < span.kept() as u64 * span.seconds())
+    })
 }
 
 /// The kind of a period that begins.
@@ -195,13 +182,17 @@ impl Period {
         uptime.as_secs() / self.seconds()
     }
 
-    /// The time that [`SumsHistory::latest`] covers.
-    pub(crate) fn covered(self, uptime: Duration) -> Duration {
-        let kept = match self {
+    /// The periods of this kind in a [`History`].
+    pub(crate) fn kept(self) -> usize {
+        match self {
             Self::Hour => HOUR_PERIODS,
             Self::Day => DAY_PERIODS,
-        };
-        let earlier = (self.number(uptime) + 1).saturating_sub(kept as u64);
+        }
+    }
+
+    /// The time that a [`History`] covers.
+    pub(crate) fn covered(self, uptime: Duration) -> Duration {
+        let earlier = (self.number(uptime) + 1).saturating_sub(self.kept() as u64);
         uptime - Duration::from_secs(earlier * self.seconds())
     }
 
@@ -217,22 +208,3 @@ impl Period {
 pub(crate) const HOUR_PERIODS: usize = 4;
 /// Six whole periods and the current one.
 const DAY_PERIODS: usize = 7;
-
-#[cfg(test)]
-#[test]
-fn a_history_without_empty_buckets_has_the_figures_of_a_full_one() {
-    let mut sparse = SumsHistory::default();
-    let mut full = History::<Sums>::default();
-    let mut now = Sums::default();
-    for step in 0..60 {
-        now.counts[[7, 2, Histogram::BUCKETS - 1][step / 20]] += 3;
-        now.bytes += 100;
-        now.refused += 1;
-        assert_eq!(sparse.latest(now), full.earliest().map(|then| now - then));
-
-        let period = Period::ALL[step % 2];
-        sparse.begin(period, now);
-        full.begin(period, now);
-    }
-    assert_eq!(sparse.counts.capacity(), 3);
-}

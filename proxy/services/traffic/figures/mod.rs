@@ -6,11 +6,9 @@ pub(super) mod totals;
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use gate::Meter;
 use policy::{ByDirection, Direction, Load};
 use serde::{Deserialize, Serialize};
 
-use self::histogram::plausible;
 use self::history::{Period, Sums};
 
 /// A value for each direction, for the last hour and for the last day.
@@ -29,21 +27,43 @@ pub(crate) struct Latest<T> {
 /// Some messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
-pub(crate) struct Count<T = u64> {
-    pub(crate) messages: T,
-    pub(crate) bytes: T,
-    /// Those of the messages that were over their limit.
-    pub(crate) refused: T,
+pub(crate) struct Count {
+    pub(crate) messages: u64,
+    pub(crate) bytes: u64,
+    /// Those of the messages that were over a size limit or beyond a rate.
+    pub(crate) refused: u64,
+    /// Those of `refused` that were beyond a rate.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    #[cfg_attr(test, ts(as = "Option<u64>"))]
+    pub(crate) over_rate: u64,
 }
 
 impl Count {
     pub(crate) fn plus(self, more: Self) -> Self {
+        self.join(more, u64::saturating_add)
+    }
+
+    pub(crate) fn minus(self, part: Self) -> Self {
+        self.join(part, u64::saturating_sub)
+    }
+
+    /// The messages over a size limit.
+    pub(crate) fn oversized(self) -> u64 {
+        self.refused.saturating_sub(self.over_rate)
+    }
+
+    fn join(self, other: Self, join: fn(u64, u64) -> u64) -> Self {
         Self {
-            messages: self.messages.saturating_add(more.messages),
-            bytes: self.bytes.saturating_add(more.bytes),
-            refused: self.refused.saturating_add(more.refused),
+            messages: join(self.messages, other.messages),
+            bytes: join(self.bytes, other.bytes),
+            refused: join(self.refused, other.refused),
+            over_rate: join(self.over_rate, other.over_rate),
         }
     }
+}
+
+pub(crate) fn is_zero(number: &u64) -> bool {
+    *number == 0
 }
 
 pub(crate) type Loads = ByDirection<Load>;
@@ -85,20 +105,12 @@ impl SharedLoad {
 }
 
 impl SharedLoads {
-    pub(super) fn add(&self, more: Loads) {
-        for direction in Direction::ALL {
-            if more.of(direction).messages > 0 {
-                self.0.of(direction).add(*more.of(direction));
-            }
-        }
+    pub(super) fn add(&self, direction: Direction, more: Load) {
+        self.0.of(direction).add(more);
     }
 
     pub(super) fn read(&self) -> Loads {
         Loads::new(|direction| self.0.of(direction).read())
-    }
-
-    pub(super) fn take(&self) -> Loads {
-        Loads::new(|direction| self.0.of(direction).take())
     }
 }
 
@@ -108,21 +120,6 @@ pub(super) fn loads_of_sums(sums: [Sums; 2]) -> Loads {
         bytes: it.bytes,
     });
     Loads { sent, received }
-}
-
-pub(super) fn loads_of_turn(meter: &Meter) -> Loads {
-    let [sent, received] = &meter.messages;
-    let [sent_sizes, received_sizes] = &meter.sizes;
-    Loads {
-        sent: Load {
-            messages: sent.iter().sum(),
-            bytes: plausible(sent_sizes.sum),
-        },
-        received: Load {
-            messages: received.iter().sum(),
-            bytes: plausible(received_sizes.sum),
-        },
-    }
 }
 
 impl<T> Latest<T> {

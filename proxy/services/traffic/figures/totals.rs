@@ -7,7 +7,7 @@ use gate::Histogram;
 use policy::Direction;
 use tokio::time::Instant;
 
-use super::history::{History, Period, Sums, SumsHistory};
+use super::history::{History, Period, Sums};
 use crate::services::traffic::{ByDirection, Figures, Load, Loads};
 
 #[derive(Debug, Default)]
@@ -20,10 +20,10 @@ pub(crate) struct Totals {
 
 #[derive(Debug, Default)]
 struct DirectionTotals {
-    all_before: SumsHistory,
+    all_before: History<Sums>,
     /// Since the last reload. Only the sizes are counted.
     over_default: Sums,
-    over_default_before: SumsHistory,
+    over_default_before: History<Sums>,
 }
 
 impl Totals {
@@ -51,7 +51,7 @@ impl Totals {
         self.reloaded = Some(now);
         for totals in [&mut self.directions.sent, &mut self.directions.received] {
             totals.over_default = Sums::default();
-            totals.over_default_before = SumsHistory::default();
+            totals.over_default_before = History::default();
         }
     }
 

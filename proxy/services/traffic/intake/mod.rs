@@ -12,8 +12,8 @@
 //! A message over its limit always becomes a sample. An allowed one that does not costs no allocation and no lock.
 //! The [`addresses`](super::addresses) draw sent messages by themselves, because their estimate must be unbiased.
 //!
-//! Anybody can claim a user name, so a note reaches the users and the size classes only after the broker has
-//! accepted its client. An MQTT client may publish before that; its largest notes wait in the connection.
+//! Anybody can claim a user name, so a note reaches the rows and the size classes only after the broker has
+//! accepted its client. An MQTT client may publish before that; its counts and its largest notes wait in the connection.
 
 pub(super) mod note;
 mod repeats;
@@ -26,7 +26,6 @@ use policy::{Direction, JudgedMessage, SetBy, VerdictKind};
 
 use self::note::{Note, SampledMessage};
 use self::sampler::Novelty;
-use super::senders::clients::RowState;
 use super::{ConnectionTraffic, Traffic, lock};
 use crate::services::names::{ClientKey, ConnectionFields};
 
@@ -58,23 +57,16 @@ impl Traffic {
         drawn_from.min(connection.sampler.threshold(direction, &self.sampling))
     }
 
-    /// The second step. It follows [`Traffic::add`], which may give the client its row.
-    ///
-    /// Returns the largest of the samples that were forwarded to the broker.
-    #[inline]
-    pub(crate) fn add_samples<'a>(
+    /// The second step. Returns the largest of the samples that were forwarded to the broker.
+    pub(super) fn add_samples(
         &self,
         connection: &mut ConnectionTraffic,
-        fields: impl FnOnce() -> ConnectionFields<'a>,
+        fields: &ConnectionFields<'_>,
     ) -> Option<Arc<Note>> {
-        if connection.samples.is_empty() {
-            return None;
-        }
-        let fields = fields();
         // Taking the list also frees it, so that an idle connection keeps no memory.
         let notes = std::mem::take(&mut connection.samples)
             .into_iter()
-            .map(|sample| self.add_sample(connection, &fields, sample));
+            .map(|sample| self.add_sample(connection, fields, sample));
         notes
             .filter(|it| it.direction == Direction::ToBroker && it.verdict != VerdictKind::Denied)
             .max_by_key(|it| it.size)
@@ -105,6 +97,10 @@ impl Traffic {
             let sampler = &mut connection.sampler;
             sampler.stored(direction, size, novelty, &self.sampling);
         } else {
+            if note.verdict == VerdictKind::Denied {
+                let load = self.add_denied(direction, size);
+                connection.tally.add_denied(direction, load);
+            }
             self.add_oversized(note.message.clone(), note.verdict);
             if is_under_default {
                 lock(&self.totals).add_over_default(direction, size);
@@ -121,8 +117,6 @@ impl Traffic {
         fields: &ConnectionFields<'_>,
         note: &Arc<Note>,
     ) -> Novelty {
-        // Until it is accepted, a client is listed under its IP address.
-        self.clients.note(connection.counters, note);
         if !fields.is_accepted {
             connection.early.push(Arc::clone(note));
             connection.early.sort_by_key(|note| Reverse(note.size));
@@ -130,10 +124,7 @@ impl Traffic {
             return Novelty::Known;
         }
 
-        if lock(&self.users).note(note, &mut connection.user) == RowState::Found {
-            // The new row lacks the earlier sizes of this connection.
-            connection.sampler.begin_anew(&self.sampling);
-        }
+        self.senders.note(&mut connection.presence, note);
         match note.direction {
             Direction::ToBroker => lock(&self.classes).add(note, fields.connection),
             Direction::ToClient => {

@@ -56,8 +56,6 @@ struct Progress {
     needed: u8,
     /// Those of them that were large enough for the list of the largest; `for_list <= needed`.
     for_list: u8,
-    /// Whether the next message is a sample, however small.
-    wants_next: bool,
     latest: OwnEntry,
     /// The size up to which the usage of the rules needs no further message in this [`RULE_PERIOD`].
     known_to_rules: u32,
@@ -97,17 +95,11 @@ impl Sampler {
         }
     }
 
-    /// Makes the next message in each direction a sample, because the limits or the tables have changed.
+    /// Makes the next message in each direction a sample, because the limits or the names have changed.
     pub(crate) fn begin_anew(&mut self, shared: &SharedSampling) {
         self.progress.sent.largest = 0;
         self.progress.received.largest = 0;
         self.scope = shared.repeats.new_scope();
-    }
-
-    /// Makes the next message in each direction a sample, and keeps the largest sizes.
-    pub(crate) fn take_next(&mut self) {
-        self.progress.sent.wants_next = true;
-        self.progress.received.wants_next = true;
     }
 
     /// The metrics forget old sizes, so they have to see a steady sender again from time to time.
@@ -146,12 +138,10 @@ impl Sampler {
             return false;
         }
         progress.count_needed(size, shared);
-        let is_wanted = std::mem::take(&mut progress.wants_next);
         let is_largest = size.max(1) > progress.largest;
         self.raise(direction, size);
 
-        let is_new = self.remember(message, is_largest, shared);
-        if !is_new && !is_wanted {
+        if !self.remember(message, is_largest, shared) {
             return false;
         }
         // On a site with few addresses, the largest sizes of a fleet must not stop the search for the next one.
@@ -219,7 +209,7 @@ impl Sampler {
         let progress = self.progress.of(direction);
         let seeks_addresses =
             progress.needed < MAX_SMALL && !shared.budgets.of(direction).is_spent();
-        if seeks_addresses || progress.wants_next {
+        if seeks_addresses {
             0
         } else if progress.largest > Meter::MAX_UNNOTED && progress.for_list < MAX_FOR_LIST {
             shared.too_small_for_list().min(progress.largest)

@@ -1,132 +1,213 @@
-//! What a row of [`clients`](super::clients) or [`users`](super::users) remembers of its counters.
+//! The counts of one client or user: for the last hour and day, the last ten seconds, and the current slots.
 //!
-//! The two tables count differently, because only clients have a histogram. But both derive their rates, their busiest
-//! second, their part in a slot of the [`timeline`](crate::services::traffic::timeline) and their refusals from earlier
-//! readings. The counters are read once a second, so a message costs nothing here.
-
-use std::time::Duration;
+//! A fleet has many rows, so a row keeps only the figures that are not 0. No timer visits an idle row: it catches up with
+//! the [`Clock`] when it is next used.
 
 use policy::Direction;
 
-use crate::services::traffic::figures::history::{History, Period};
-use crate::services::traffic::{ByDirection, Figures, Latest, Load, Loads, LoginFigures};
+use super::counters::{Figure, Tally};
+use crate::services::traffic::figures::history::{HOUR_PERIODS, History, Period};
+use crate::services::traffic::{ByDirection, Figures, Latest, Load, Loads, Sums};
 
-/// Earlier readings of the counters of a client or a user. In each method, `now` is the current reading.
-#[derive(Debug, Default)]
-pub(super) struct RowHistory {
-    denied_before: History<Loads>,
-    /// All messages before the current second.
-    before_second: Loads,
-    busiest: ByDirection<History<u64>>,
-    /// These two have only the forwarded messages.
-    seconds: LastSeconds<Loads>,
-    before_slot: Latest<Loads>,
+/// How many of each unit of time have ended.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Clock {
+    pub(super) second: u32,
+    pub(super) periods: Latest<u32>,
+    /// Those of the timeline.
+    pub(super) slots: Latest<u32>,
 }
 
-/// A reading of the counters of a row.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct RowReading {
-    pub(crate) all: Loads,
-    /// Those of the messages that were refused.
-    pub(crate) denied: Loads,
+#[derive(Debug, Default)]
+pub(super) struct RowHistory {
+    /// When it was last used.
+    clock: Clock,
+    /// The amounts of each period.
+    figures: Vec<(Direction, Figure, History<u64>)>,
+    /// By period, the newest first.
+    logins: [u32; HOUR_PERIODS],
+    /// All messages of the current second.
+    in_second: ByDirection<u32>,
+    /// These two have only the forwarded messages.
+    seconds: Vec<Second>,
+    in_slot: Latest<Loads>,
+}
+
+/// The load of one second in one direction.
+#[derive(Clone, Copy, Debug)]
+struct Second {
+    /// The low bits of [`Clock::second`].
+    number: u16,
+    direction: Direction,
+    messages: u32,
+    bytes: u64,
 }
 
 /// The most messages in one second, which is what a rate has to allow. An average would hide the bursts that a rate delays.
 pub(crate) type Busiest = Figures<u64>;
 
-/// What only a running sizegate knows about a client or a user.
+/// The figures of the last hour and the last day.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Recent {
-    /// The forwarded messages of the last seconds.
-    pub(crate) loads: Loads,
-    /// The messages that were really refused, and not forwarded by a dry run.
-    pub(crate) denied: Figures<Load>,
-    /// Whether its sums may lack messages from a time without a row.
-    pub(crate) is_partial: Latest<bool>,
-    pub(crate) logins: Option<LoginFigures>,
-    /// Whether it is a user with messages in several vhosts.
-    pub(crate) has_several_vhosts: bool,
+pub(super) struct RowSums {
+    pub(super) all: Figures<Sums>,
+    pub(super) denied: Figures<Load>,
+    pub(super) busiest: Busiest,
 }
 
 impl RowHistory {
-    /// Ends a second. On a busy machine, it has `lasted` longer.
-    pub(crate) fn end_second(&mut self, now: RowReading, lasted: Duration) {
-        let in_second = now.all.since(self.before_second);
+    /// Forgets what has become too old. All other methods describe the time of the last call.
+    pub(super) fn catch_up(&mut self, now: Clock) {
+        let before = std::mem::replace(&mut self.clock, now);
+        match now.second - before.second {
+            0 => {}
+            passed => {
+                self.in_second = ByDirection::default();
+                let age = |it: &Second| u32::from((now.second as u16).wrapping_sub(it.number));
+                self.seconds
+                    .retain(|it| passed.max(age(it)) < RECENT_SECONDS as u32);
+            }
+        }
+
+        for period in Period::ALL {
+            if now.slots.of(period) != before.slots.of(period) {
+                *self.in_slot.of_mut(period) = Loads::default();
+            }
+            let passed = now.periods.of(period) - before.periods.of(period);
+            (0..passed.min(period.kept() as u32)).for_each(|_| self.begin(period));
+        }
+    }
+
+    #[cold]
+    fn begin(&mut self, period: Period) {
+        self.figures.retain_mut(|(.., amounts)| {
+            amounts.begin(period, 0);
+            amounts.sum() != Latest::default()
+        });
+        if period == Period::Hour {
+            self.logins.rotate_right(1);
+            let [current, ..] = &mut self.logins;
+            *current = 0;
+        }
+    }
+
+    /// Adds messages of the current second, which has lasted so many `seconds`. Returns those that were forwarded.
+    pub(super) fn add(&mut self, tally: &Tally, seconds: f64) -> Loads {
+        let (mut all, mut denied) = (Loads::default(), Loads::default());
+        for (direction, figure, amount) in tally.iter() {
+            self.amounts(direction, figure).add(amount);
+            match figure {
+                Figure::Messages(_) => all.of_mut(direction).messages += amount,
+                Figure::Bytes => all.of_mut(direction).bytes += amount,
+                Figure::DeniedMessages => denied.of_mut(direction).messages += amount,
+                Figure::DeniedBytes => denied.of_mut(direction).bytes += amount,
+                Figure::Refused | Figure::OverRate | Figure::Busiest => {}
+            }
+        }
+
+        let forwarded = all.since(denied);
         for direction in Direction::ALL {
-            let rate = in_second.of(direction).messages as f64 / lasted.as_secs_f64().max(1.0);
-            self.busiest.of_mut(direction).raise(rate.ceil() as u64);
+            if *all.of(direction) != Load::default() {
+                let in_second = self.in_second.of_mut(direction);
+                *in_second = in_second.saturating_add(all.of(direction).messages as u32);
+                let rate = (f64::from(*in_second) / seconds).ceil() as u64;
+                self.amounts(direction, Figure::Busiest).raise(rate);
+                self.add_to_second(direction, *forwarded.of(direction));
+            }
         }
-
-        self.before_second = now.all;
-        self.seconds.push(now.forwarded());
+        self.in_slot = self.in_slot.map(|loads| loads.plus(forwarded));
+        forwarded
     }
 
-    /// Keeps the reading at the beginning of a period.
-    pub(crate) fn begin(&mut self, period: Period, now: RowReading) {
-        self.denied_before.begin(period, now.denied);
-        self.busiest.sent.begin(period, 0);
-        self.busiest.received.begin(period, 0);
+    fn amounts(&mut self, direction: Direction, figure: Figure) -> &mut History<u64> {
+        let is_meant = |(way, own, _): &(_, _, _)| (*way, *own) == (direction, figure);
+        let (.., amounts) = entry(&mut self.figures, is_meant, || {
+            (direction, figure, History::default())
+        });
+        amounts
     }
 
-    /// Leaves out messages that were added to the counters now, but have passed earlier.
-    pub(crate) fn skip(&mut self, earlier: RowReading) {
-        self.before_second = self.before_second.plus(earlier.all);
+    fn add_to_second(&mut self, direction: Direction, load: Load) {
+        let number = self.clock.second as u16;
+        let is_meant = |it: &Second| (it.number, it.direction) == (number, direction);
+        let second = entry(&mut self.seconds, is_meant, || Second {
+            number,
+            direction,
+            messages: 0,
+            bytes: 0,
+        });
+        second.messages = second.messages.saturating_add(load.messages as u32);
+        second.bytes += load.bytes;
+    }
 
-        let Latest { hour, day } = &mut self.before_slot;
-        for reading in self.seconds.0.iter_mut().chain([hour, day]) {
-            *reading = reading.plus(earlier.forwarded());
-        }
+    pub(super) fn count_login(&mut self) {
+        let [current, ..] = &mut self.logins;
+        *current = current.saturating_add(1);
+    }
+
+    /// Those of the last hour.
+    pub(super) fn logins(&self) -> u64 {
+        self.logins.into_iter().map(u64::from).sum()
     }
 
     /// The forwarded messages of the current slot.
-    pub(crate) fn in_slot(&self, period: Period, now: RowReading) -> Loads {
-        now.forwarded().since(*self.before_slot.of(period))
+    pub(super) fn in_slot(&self, period: Period) -> Loads {
+        *self.in_slot.of(period)
     }
 
-    /// Ends a slot with the second that has just ended, and returns its forwarded messages.
-    pub(crate) fn end_slot(&mut self, period: Period) -> Loads {
-        let [now, ..] = self.seconds.0;
-        now.since(std::mem::replace(self.before_slot.of_mut(period), now))
-    }
-
-    /// The current second counts too.
-    pub(crate) fn busiest(&self, now: RowReading) -> Busiest {
-        let in_second = now.all.since(self.before_second);
-        Busiest::new(|direction| {
-            let earlier = self.busiest.of(direction).highest();
-            earlier.map(|most| most.max(in_second.of(direction).messages))
-        })
-    }
-
-    pub(crate) fn recent(&self, now: RowReading, is_partial: Latest<bool>) -> Recent {
-        Recent {
-            loads: now.forwarded().since(self.seconds.oldest()),
-            denied: self.denied_before.loads(now.denied),
-            is_partial,
-            ..Recent::default()
+    /// The forwarded messages of the last seconds.
+    pub(super) fn recent(&self) -> Loads {
+        let mut loads = Loads::default();
+        for second in &self.seconds {
+            let load = loads.of_mut(second.direction);
+            load.messages += u64::from(second.messages);
+            load.bytes += second.bytes;
         }
+        loads
+    }
+
+    /// Each figure that is not 0, for the last hour and the last day.
+    pub(super) fn figures(&self) -> impl Iterator<Item = (Direction, Figure, Latest<u64>)> {
+        self.figures
+            .iter()
+            .map(|(direction, figure, amounts)| match figure {
+                Figure::Busiest => (*direction, *figure, amounts.highest()),
+                _ => (*direction, *figure, amounts.sum()),
+            })
+    }
+
+    pub(super) fn sums(&self) -> RowSums {
+        let mut sums = RowSums::default();
+        for (direction, figure, amounts) in self.figures() {
+            for period in Period::ALL {
+                let all = sums.all.of_mut(direction).of_mut(period);
+                let denied = sums.denied.of_mut(direction).of_mut(period);
+                *match figure {
+                    Figure::Messages(bucket) => {
+                        all.counts.get_mut(usize::from(bucket)).expect("a bucket")
+                    }
+                    Figure::Bytes => &mut all.bytes,
+                    Figure::Refused => &mut all.refused,
+                    Figure::OverRate => &mut all.over_rate,
+                    Figure::DeniedMessages => &mut denied.messages,
+                    Figure::DeniedBytes => &mut denied.bytes,
+                    Figure::Busiest => sums.busiest.of_mut(direction).of_mut(period),
+                } = *amounts.of(period);
+            }
+        }
+        sums
     }
 }
 
-impl RowReading {
-    fn forwarded(self) -> Loads {
-        self.all.since(self.denied)
-    }
+/// Finds an entry, or adds it. A list that doubled would waste half of a fleet's memory.
+fn entry<T>(list: &mut Vec<T>, is_meant: impl Fn(&T) -> bool, new: impl FnOnce() -> T) -> &mut T {
+    let at = list.iter().rposition(is_meant).unwrap_or_else(|| {
+        // The first message has a size, bytes, and a busiest second.
+        list.reserve_exact(if list.capacity() == 0 { 3 } else { 1 });
+        list.push(new());
+        list.len() - 1
+    });
+    list.get_mut(at).expect("a position in the list")
 }
 
-/// A value from the beginning of each of the last ten seconds, the newest first.
-#[derive(Debug, Default)]
-pub(crate) struct LastSeconds<T>([T; 10]);
-
-impl<T: Copy> LastSeconds<T> {
-    pub(crate) fn push(&mut self, value: T) {
-        self.0.rotate_right(1);
-        let [newest, ..] = &mut self.0;
-        *newest = value;
-    }
-
-    pub(crate) fn oldest(&self) -> T {
-        let [.., oldest] = self.0;
-        oldest
-    }
-}
+/// The seconds that a current rate covers, with the one that has begun.
+pub(crate) const RECENT_SECONDS: usize = 10;

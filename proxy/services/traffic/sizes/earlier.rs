@@ -1,21 +1,15 @@
 //! The sizes that earlier starts have seen, for `--state-dir`.
 //!
-//! Size classes and the largest messages return to their tables. The peaks of clients and users stay apart, because a
-//! row of those tables is earned by traffic, and counts begin anew. They join each copy of these tables instead.
+//! They return to their tables. Clients and users begin as departed rows, without counts.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
-use std::hash::Hash;
-use std::net::IpAddr;
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::services::names::ClientKey;
 use crate::services::traffic::{
-    ClientRow, ClientSums, MAX_USERS, MOST_CLIENTS, NotedMessage, Peaks, SizeClass, Traffic,
-    UserSums, lock,
+    ClientRow, NotedMessage, Omitted, SizeClass, Traffic, UserSums, lock,
 };
 
 /// The starts that a process continues.
@@ -39,14 +33,8 @@ pub(crate) struct EarlierTables {
     pub(crate) largest: Vec<NotedMessage>,
     pub(crate) clients: Vec<ClientRow>,
     pub(crate) users: Vec<UserSums>,
-}
-
-/// The part of earlier starts that is in no other table. Both lists have the largest first.
-#[derive(Debug)]
-pub(crate) struct Earlier {
-    starts: EarlierStarts,
-    clients: Vec<(ClientKey, IpAddr, Peaks)>,
-    users: Vec<(String, Peaks)>,
+    pub(crate) omitted_clients: Omitted,
+    pub(crate) omitted_users: Omitted,
 }
 
 impl Traffic {
@@ -56,7 +44,7 @@ impl Traffic {
     }
 
     /// Adds the sizes of earlier starts. Call it only once.
-    pub(crate) fn restore(&self, starts: EarlierStarts, mut tables: EarlierTables) {
+    pub(crate) fn restore(&self, starts: EarlierStarts, tables: EarlierTables) {
         for (table, classes) in [
             (&self.classes, tables.classes),
             (&self.deliveries, tables.deliveries),
@@ -74,15 +62,10 @@ impl Traffic {
         let smallest = lock(&self.noted).forget(Instant::now());
         self.sampling.follow_largest(smallest);
 
-        tables.clients.sort_by_key(|row| Reverse(row.peaks.sizes()));
-        tables.users.sort_by_key(|user| Reverse(user.peaks.sizes()));
-        let clients = tables.clients.into_iter().take(MOST_CLIENTS);
-        let users = tables.users.into_iter().take(MAX_USERS);
-        self.earlier.get_or_init(|| Earlier {
-            starts,
-            clients: Vec::from_iter(clients.map(|row| (row.sums.client, row.sums.peer, row.peaks))),
-            users: Vec::from_iter(users.map(|user| (user.name, user.peaks))),
-        });
+        let omitted = [tables.omitted_users, tables.omitted_clients];
+        self.senders
+            .restore(&tables.clients, &tables.users, omitted);
+        self.earlier.get_or_init(|| starts);
     }
 
     /// An older note is from an earlier start.
@@ -91,71 +74,6 @@ impl Traffic {
     }
 
     pub(crate) fn earlier_starts(&self) -> Option<EarlierStarts> {
-        self.earlier.get().map(|earlier| earlier.starts.clone())
-    }
-
-    pub(crate) fn with_earlier_clients(&self, rows: Vec<ClientRow>) -> Vec<ClientRow> {
-        let stored = self
-            .earlier
-            .get()
-            .into_iter()
-            .flat_map(|earlier| &earlier.clients);
-        let earlier = stored.map(|(client, peer, peaks)| ClientRow {
-            sums: ClientSums {
-                client: client.clone(),
-                peer: *peer,
-                figures: Default::default(),
-            },
-            // Earlier IP addresses have no dates, so they would never expire.
-            peers: Default::default(),
-            peaks: peaks.clone(),
-            busiest: Default::default(),
-            recent: Default::default(),
-        });
-        joined(rows, earlier, MOST_CLIENTS, |row| {
-            (&row.sums.client, &mut row.peaks)
-        })
-    }
-
-    pub(crate) fn with_earlier_users(&self, rows: Vec<UserSums>) -> Vec<UserSums> {
-        let stored = self
-            .earlier
-            .get()
-            .into_iter()
-            .flat_map(|earlier| &earlier.users);
-        let earlier = stored.map(|(name, peaks)| UserSums {
-            name: name.clone(),
-            peaks: peaks.clone(),
-            counts: Default::default(),
-            busiest: Default::default(),
-            recent: Default::default(),
-        });
-        joined(rows, earlier, MAX_USERS, |row| (&row.name, &mut row.peaks))
+        self.earlier.get().cloned()
     }
 }
-
-/// Adds the peaks of each earlier row to the row with its name. Without one, it is added itself while there is room.
-fn joined<Row, Name: Clone + Hash + Eq>(
-    mut rows: Vec<Row>,
-    earlier: impl Iterator<Item = Row>,
-    table_size: usize,
-    name_and_peaks: fn(&mut Row) -> (&Name, &mut Peaks),
-) -> Vec<Row> {
-    let most = table_size.max(rows.len() + MIN_EARLIER_ROWS);
-    let names = rows.iter_mut().map(|row| name_and_peaks(row).0.clone());
-    let positions = HashMap::<_, usize>::from_iter(names.zip(0..));
-
-    for mut old in earlier {
-        let (name, peaks) = name_and_peaks(&mut old);
-        if let Some(row) = positions.get(name).and_then(|&at| rows.get_mut(at)) {
-            let (_, own) = name_and_peaks(row);
-            peaks.sightings().for_each(|seen| own.add(seen));
-        } else if rows.len() < most {
-            rows.push(old);
-        }
-    }
-    rows
-}
-
-/// A fleet fills the tables right after a start, and must not hide the rare senders of the largest messages.
-const MIN_EARLIER_ROWS: usize = 32;

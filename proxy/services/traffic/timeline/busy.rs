@@ -1,17 +1,26 @@
 //! The busiest users or clients of a slot. They own their names, so these outlast a row.
 
 use std::cmp::Reverse;
-use std::collections::HashMap;
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use policy::{Direction, MARK};
 
 use crate::services::names::ClientKey;
 use crate::services::traffic::figures::history::Period;
-use crate::services::traffic::{ByDirection, Latest, Load, Loads};
+use crate::services::traffic::senders::NameHash;
+use crate::services::traffic::{ByDirection, Figures, Load, Loads, Note};
 
 /// The [`BUSIEST`] by bytes and those by messages, the most bytes first.
-pub(crate) type Ranking = ByDirection<Box<[(Party, Load)]>>;
+pub(crate) type Ranking = ByDirection<Box<[Busy]>>;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Busy {
+    pub(crate) party: Party,
+    pub(crate) load: Load,
+    /// Whether the load may lack that of an earlier row, which was dropped in this slot.
+    pub(crate) is_partial: bool,
+}
 
 /// A user or a client.
 #[derive(Clone, Debug)]
@@ -22,17 +31,12 @@ pub(crate) enum Party {
 }
 
 impl Party {
-    pub(crate) fn client(key: &ClientKey, peer: IpAddr) -> Self {
-        Self::Client(Box::new((key.clone(), peer)))
+    pub(super) fn user(leader: &Leader) -> Self {
+        Self::User(leader.names.client.user.clone().unwrap_or_default())
     }
 
-    /// A client stays the same at another IP address.
-    pub(super) fn is(&self, other: &Self) -> bool {
-        match (self, other) {
-            (Self::User(own), Self::User(other)) => own == other,
-            (Self::Client(own), Self::Client(other)) => own.0 == other.0,
-            _ => false,
-        }
+    pub(super) fn client(leader: &Leader) -> Self {
+        Self::Client(Box::new((leader.names.client.clone(), leader.peer)))
     }
 
     fn names(&self) -> [Option<&String>; 3] {
@@ -57,7 +61,7 @@ impl Party {
             .flatten()
             .map(String::capacity)
             .chain([boxed]);
-        size_of::<(Self, Load)>()
+        size_of::<Busy>()
             + blocks
                 .map(|it| it.next_multiple_of(ALLOCATION_STEP))
                 .sum::<usize>()
@@ -83,131 +87,104 @@ impl Party {
     }
 }
 
-/// The busiest of those that have lost their row during the current slots.
+/// The rows of one table that lead the current slots. A load only grows during a slot, so no other row has to be read.
 #[derive(Debug, Default)]
-pub(in crate::services::traffic) struct Displaced(Latest<Vec<(Party, Loads)>>);
+pub(in crate::services::traffic) struct Leaders(Figures<Race>);
 
-impl Displaced {
-    /// Keeps what a row has counted in the current slots.
-    pub(in crate::services::traffic) fn add(
-        &mut self,
-        party: &Party,
-        in_slot: impl Fn(Period) -> Loads,
-    ) {
-        for period in Period::ALL {
-            let list = self.0.of_mut(period);
-            add_to(list, party, in_slot(period));
-            if list.len() >= MAX_DISPLACED {
-                let kept = Direction::ALL.map(|it| busiest(list, it)).concat();
-                let all = std::mem::take(list).into_iter().enumerate();
-                list.extend(all.filter(|(at, _)| kept.contains(at)).map(|(_, it)| it));
-            }
-        }
-    }
-
-    /// Begins the next slot, and returns the parties of the one that ends.
-    pub(in crate::services::traffic) fn end_slot(
-        &mut self,
-        period: Period,
-        listed: Vec<(Party, Loads)>,
-    ) -> Ranked {
-        let all = self.in_slot(period, listed);
-        *self.0.of_mut(period) = Vec::new();
-        all
-    }
-
-    /// These parties together with those that have a row.
-    pub(in crate::services::traffic) fn in_slot(
-        &self,
-        period: Period,
-        listed: Vec<(Party, Loads)>,
-    ) -> Ranked {
-        let mut all = Ranked(listed);
-        for (party, loads) in self.0.of(period) {
-            all.add(party, *loads);
-        }
-        all
-    }
+#[derive(Debug, Default)]
+struct Race {
+    /// At most [`MAX_LEADERS`].
+    leaders: Vec<Leader>,
+    /// What a row must exceed, in either of the [`ORDERS`].
+    needed: [(u64, u64); 2],
 }
 
-/// All known users or clients of a slot. None has more messages here than it really had.
-#[derive(Debug)]
-pub(in crate::services::traffic) struct Ranked(Vec<(Party, Loads)>);
+#[derive(Clone, Debug)]
+pub(in crate::services::traffic) struct Leader {
+    pub(in crate::services::traffic) name: NameHash,
+    pub(in crate::services::traffic) names: Arc<Note>,
+    pub(in crate::services::traffic) peer: IpAddr,
+    pub(in crate::services::traffic) load: Load,
+    pub(in crate::services::traffic) is_partial: bool,
+}
 
-impl Ranked {
-    pub(super) fn add(&mut self, party: &Party, loads: Loads) {
-        add_to(&mut self.0, party, loads);
-    }
-
-    /// Gives each user at least the messages of its clients. These may be known although the user has no row.
-    pub(super) fn raise_to(&mut self, clients: &Self) {
-        let mut sums = HashMap::<&str, Loads>::new();
-        for (client, loads) in &clients.0 {
-            let name = match client.names() {
-                [Some(user), ..] => user,
-                [None, Some(_), _] => "",
-                // The broker may not have accepted it yet, so its user is unknown.
-                [None, None, _] => continue,
-            };
-            let sum = sums.entry(name).or_default();
-            *sum = sum.plus(*loads);
-        }
-
-        for (user, loads) in &mut self.0 {
-            if let Party::User(name) = user
-                && let Some(sum) = sums.remove(name.as_str())
+impl Leaders {
+    /// Records that a row has got `further` messages, and now has those `in_slot`.
+    #[inline]
+    pub(in crate::services::traffic) fn offer(
+        &mut self,
+        period: Period,
+        further: Loads,
+        in_slot: Loads,
+        leader: impl Fn(Load) -> Leader,
+    ) {
+        for direction in Direction::ALL {
+            let (race, load) = (
+                self.0.of_mut(direction).of_mut(period),
+                *in_slot.of(direction),
+            );
+            let mut orders = ORDERS.iter().zip(race.needed);
+            if further.of(direction).messages > 0 && orders.any(|(key, needed)| key(load) > needed)
             {
-                *loads = loads.join(sum, u64::max);
+                race.add(leader(load));
             }
         }
-        for (name, sum) in sums {
-            self.0.push((Party::User(name.to_owned()), sum));
+    }
+
+    pub(in crate::services::traffic) fn clear(&mut self, period: Period) {
+        for direction in Direction::ALL {
+            *self.0.of_mut(direction).of_mut(period) = Race::default();
         }
     }
 
-    pub(super) fn sum(&self) -> Loads {
-        self.0
-            .iter()
-            .fold(Loads::default(), |sum, (_, loads)| sum.plus(*loads))
-    }
-
-    pub(super) fn ranking(&self) -> Ranking {
+    pub(super) fn ranking(&self, period: Period, party: fn(&Leader) -> Party) -> Ranking {
         Ranking::new(|direction| {
-            let chosen = busiest(&self.0, direction)
-                .into_iter()
-                .filter_map(|at| self.0.get(at));
-            chosen
-                .map(|(party, loads)| (party.clone(), *loads.of(direction)))
-                .collect()
+            let mut leaders = self.0.of(direction).of(period).leaders.clone();
+            leaders.sort_by_cached_key(|it| party(it).names().map(Option::<&String>::cloned));
+            keep_busiest(&mut leaders);
+            let busy = leaders.iter().map(|leader| Busy {
+                party: party(leader),
+                load: leader.load,
+                is_partial: leader.is_partial,
+            });
+            busy.collect()
         })
     }
 }
 
-fn add_to(list: &mut Vec<(Party, Loads)>, party: &Party, loads: Loads) {
-    match list.iter_mut().find(|(known, _)| known.is(party)) {
-        Some((_, sum)) => *sum = sum.plus(loads),
-        None => list.push((party.clone(), loads)),
+impl Race {
+    fn add(&mut self, mut leader: Leader) {
+        if let Some(own) = self.leaders.iter_mut().find(|it| it.name == leader.name) {
+            // A dropped row may have had more.
+            leader.load = leader.load.join(own.load, u64::max);
+            *own = leader;
+            return;
+        }
+
+        self.leaders.push(leader);
+        if self.leaders.len() >= MAX_LEADERS {
+            self.needed = keep_busiest(&mut self.leaders);
+        }
     }
 }
 
-/// The indexes of those that belong into a [`Ranking`], in its order.
-fn busiest(list: &[(Party, Loads)], direction: Direction) -> Vec<usize> {
-    let all = list.iter().enumerate();
-    let mut active =
-        Vec::from_iter(all.map(|(at, (party, loads))| (at, party.names(), *loads.of(direction))));
-    active.retain(|(.., load)| load.messages > 0);
-    active.sort_by_key(|&(_, names, load)| (Reverse((load.messages, load.bytes)), names));
-    let chatty = Vec::from_iter(active.iter().take(BUSIEST).map(|(at, ..)| *at));
-    active.sort_by_key(|(.., load)| Reverse(load.bytes));
-    let ranked = active.into_iter().map(|(at, ..)| at).enumerate();
-    ranked
-        .filter(|(rank, at)| *rank < BUSIEST || chatty.contains(at))
-        .map(|(_, at)| at)
-        .collect()
+/// Keeps those that belong into a [`Ranking`], in its order. Returns the figures of the last place in each order.
+fn keep_busiest(leaders: &mut Vec<Leader>) -> [(u64, u64); 2] {
+    let mut kept = Vec::new();
+    let needed = ORDERS.map(|key| {
+        leaders.sort_by_key(|it| Reverse(key(it.load)));
+        kept.extend(leaders.iter().take(BUSIEST).map(|it| it.name));
+        leaders.get(BUSIEST - 1).map_or((0, 0), |it| key(it.load))
+    });
+    leaders.retain(|it| kept.contains(&it.name));
+    needed
 }
 
+const ORDERS: [fn(Load) -> (u64, u64); 2] = [
+    |load| (load.messages, load.bytes),
+    |load| (load.bytes, load.messages),
+];
 const BUSIEST: usize = 5;
-/// More than the twenty that a ranking can name.
-const MAX_DISPLACED: usize = 32;
+const MAX_LEADERS: usize = 4 * BUSIEST;
 /// Allocators round each block up.
 const ALLOCATION_STEP: usize = 16;

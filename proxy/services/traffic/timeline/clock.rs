@@ -37,12 +37,6 @@ impl WallClock {
         let nanos = (self.started + uptime).as_nanos() % unit.as_nanos();
         Duration::from_nanos(nanos as u64)
     }
-
-    /// The number of the clock's minute at an uptime. The minute of the start is 1.
-    pub(crate) fn minute(self, uptime: Duration) -> u32 {
-        let before_start = self.part_of(Duration::from_mins(1), Duration::ZERO);
-        ((before_start + uptime).as_secs() / 60) as u32 + 1
-    }
 }
 
 const MAX_JITTER: Duration = Duration::from_millis(500);

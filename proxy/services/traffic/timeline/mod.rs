@@ -1,33 +1,31 @@
 //! The traffic in each minute of the last hour, and in each 20 minutes of the last day, in about 1 MiB.
 //!
 //! Slots begin with the minutes of the clock, so the first one is shorter. Their totals are differences of the metrics,
-//! so they are exact. Their names come from the rows of [`clients`](super::senders::clients) and [`users`](super::senders::users), and from the [`visitors`].
+//! so they are exact. Their names come from the rows of the [`senders`](super::senders).
 //! A refused message does not load its receiver, so names and rates count only forwarded ones.
 
 mod busy;
 pub(super) mod clock;
 #[cfg(test)]
 mod tests;
-mod visitors;
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
-pub(super) use busy::{Displaced, Ranked};
-pub(crate) use busy::{Party, Ranking};
-pub(super) use visitors::{Visit, Visitors};
+pub(crate) use busy::{Busy, Party, Ranking};
+pub(super) use busy::{Leader, Leaders};
 
 use self::clock::WallClock;
 use super::figures::history::{Period, Sums};
 use super::figures::loads_of_sums;
-use super::senders::row_history::LastSeconds;
+use super::senders::row_history::RECENT_SECONDS;
 use super::{ByDirection, Count, Latest, Loads};
 
 #[derive(Debug, Default)]
 pub(super) struct Timeline {
     tracks: Latest<Track>,
-    /// The uptime, and the forwarded messages of all clients until then.
-    seconds: LastSeconds<(Duration, Loads)>,
+    /// The uptime at the beginning of each of the last seconds, and the forwarded messages until then. The newest first.
+    seconds: [(Duration, Loads); RECENT_SECONDS],
 }
 
 /// The slots of one length.
@@ -58,19 +56,13 @@ pub(crate) struct Slot {
 pub(crate) struct Rankings {
     pub(crate) users: Ranking,
     pub(crate) clients: Ranking,
-    /// The forwarded messages whose user is known, and those whose client is.
-    pub(crate) with_user: Loads,
-    pub(crate) with_client: Loads,
 }
 
 impl Rankings {
-    pub(super) fn new(clients: &Ranked, mut users: Ranked) -> Self {
-        users.raise_to(clients);
+    pub(super) fn new(users: &Leaders, clients: &Leaders, period: Period) -> Self {
         Self {
-            users: users.ranking(),
-            clients: clients.ranking(),
-            with_user: users.sum(),
-            with_client: clients.sum(),
+            users: users.ranking(period, Party::user),
+            clients: clients.ranking(period, Party::client),
         }
     }
 }
@@ -111,7 +103,10 @@ impl Timeline {
         all: TotalsReading,
         end_slot: impl Fn(Period) -> Rankings,
     ) {
-        self.seconds.push((uptime, all.forwarded()));
+        self.seconds.rotate_right(1);
+        let [newest, ..] = &mut self.seconds;
+        *newest = (uptime, all.forwarded());
+
         for period in Period::ALL {
             let track = self.tracks.of_mut(period);
             let began = uptime.saturating_sub(clock.part_of(slot_length(period), uptime));
@@ -143,7 +138,7 @@ impl Timeline {
             let current = track.current_slot(period, clock, all, busy(period));
             Vec::from_iter(track.ended.iter().cloned().chain([current]))
         });
-        let (then, earlier) = self.seconds.oldest();
+        let [.., (then, earlier)] = self.seconds;
         TimelineCopy {
             slots,
             recent: all.forwarded().since(earlier),
@@ -169,7 +164,7 @@ impl Timeline {
         slots
             .flat_map(|slot| [&mut slot.busy.users, &mut slot.busy.clients])
             .flat_map(|ranking| ranking.sent.iter_mut().chain(&mut ranking.received))
-            .map(|(party, _)| party)
+            .map(|busy| &mut busy.party)
     }
 }
 
@@ -203,11 +198,6 @@ impl Track {
     ) -> Slot {
         let [sent, received] = all.sums;
         let [sent_before, received_before] = self.before.sums;
-        let tally = |sums: Sums| Count {
-            messages: sums.messages(),
-            bytes: sums.bytes,
-            refused: sums.refused,
-        };
 
         let whole = slot_length(period);
         let ends = self.ticked + (whole - clock.part_of(whole, self.ticked));
@@ -215,8 +205,8 @@ impl Track {
             began: self.began,
             length: ends - self.began,
             totals: ByDirection {
-                sent: tally(sent - sent_before),
-                received: tally(received - received_before),
+                sent: (sent - sent_before).count(),
+                received: (received - received_before).count(),
             },
             forwarded: all.forwarded().since(self.before.forwarded()),
             busy,
@@ -239,5 +229,5 @@ fn slot_count(period: Period) -> u32 {
     }
 }
 
-/// The rest of 1 MiB is for the slots themselves, the readings in each row, and the [`Displaced`].
-const MAX_RANKED_BYTES: usize = 856 << 10;
+/// The rest of 1 MiB is for the slots themselves.
+const MAX_RANKED_BYTES: usize = 900 << 10;

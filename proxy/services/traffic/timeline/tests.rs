@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::services::names::ClientKey;
-use crate::services::traffic::{Load, MOST_CLIENTS};
+use crate::services::traffic::{Load, MAX_LISTED};
 use crate::tools::tests::site::{TestSite, on_paused_clock};
 
 /// One entry of the plain list.
@@ -251,7 +251,12 @@ fn a_chatty_client_gets_and_keeps_its_rows_among_cameras() {
 async fn a_sender_that_loses_its_row_keeps_its_place_in_that_slot() {
     let mut site = TestSite::new("");
     site.pass(["", "early", "early"], ToBroker, "t", &[10; 20]);
-    add_cameras(&mut site, 0..MOST_CLIENTS + 200, 50_000);
+    site.disconnect_all();
+    for at in 0..3 * MAX_LISTED {
+        site.pass(["", &at.to_string(), "c"], ToClient, "t", &[50_000; 21]);
+        site.send(&at.to_string(), "c", "t", 50_000);
+        site.disconnect_all();
+    }
     site.skip(60).await;
     let report = site.report();
     assert!(
@@ -268,21 +273,6 @@ async fn a_sender_that_loses_its_row_keeps_its_place_in_that_slot() {
     }
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_new_row_does_not_move_earlier_messages_into_the_current_slot() {
-    let mut site = TestSite::new("");
-    add_cameras(&mut site, 0..320, 50_000);
-    site.send("late", "late", "t", 100);
-    site.skip(60).await;
-    site.send("late", "late", "t", 60_000);
-    site.send("late", "late", "t", 7);
-    let slot = &json!(site.report())["timeline"]["hour"][1];
-    assert_eq!(
-        named(&slot["senders"]["users"]),
-        [json!(["late", 60_007, 2])]
-    );
-}
-
 #[test]
 fn a_full_timeline_stays_in_its_memory_and_cuts_only_long_names() {
     for (name, is_whole) in [
@@ -291,8 +281,15 @@ fn a_full_timeline_stays_in_its_memory_and_cuts_only_long_names() {
     ] {
         let peer = [10, 0, 0, 1].into();
         let key = ClientKey::of([&*name; 3].map(|it| Some(it.into())), peer);
-        let ranking =
-            |party: Party| Ranking::new(|_| vec![(party.clone(), Load::default()); 10].into());
+        let ranking = |party: Party| {
+            let (load, is_partial) = (Load::default(), false);
+            let busy = Busy {
+                party,
+                load,
+                is_partial,
+            };
+            Ranking::new(|_| vec![busy.clone(); 10].into())
+        };
         let mut timeline = Timeline::default();
         let minutes = (0..1_500).step_by(20).chain(1_500..1_570);
         let allocated = allocation_counter::measure(|| {
@@ -303,13 +300,12 @@ fn a_full_timeline_stays_in_its_memory_and_cuts_only_long_names() {
                     Default::default(),
                     |_| Rankings {
                         users: ranking(Party::User(name.clone())),
-                        clients: ranking(Party::client(&key, peer)),
-                        ..Rankings::default()
+                        clients: ranking(Party::Client(Box::new((key.clone(), peer)))),
                     },
                 );
             }
         });
-        assert!(allocated.bytes_current < 910 << 10, "{allocated:?}");
+        assert!(allocated.bytes_current < 960 << 10, "{allocated:?}");
         assert_eq!(timeline.parties().count(), (59 + 71) * 40);
         let Some(Party::User(kept)) = timeline.parties().next() else {
             panic!("users come first")

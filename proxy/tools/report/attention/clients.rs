@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use policy::Direction;
 
 use super::{Attention, Concern};
-use crate::services::traffic::{MOST_CLIENTS, MOST_MESSAGES};
+use crate::services::traffic::MOST_MESSAGES;
 use crate::tools::report::links::{is_row_of, linked};
 use crate::tools::report::marks::Closeness;
 use crate::tools::report::roster::Member;
@@ -82,9 +82,8 @@ impl<'a> Fleet<'a> {
                 && row.is_none_or(|(_, row)| is_row_of(row, client))
         });
 
-        // If both tables are full, they may have lost another client. Then only the count can rule that out.
-        let clients = self.report.counted_clients.max(self.report.by_client.len());
-        let has_room = self.report.oversized.len() < MOST_MESSAGES || clients < MOST_CLIENTS;
+        // If both lists lack rows, they may lack another client. Then only the count can rule that out.
+        let has_room = self.report.oversized.len() < MOST_MESSAGES || self.report.has_all_clients();
         let messages =
             linked(&self.report.oversized, &entry.refusals).map(|it| it.message.messages);
         let of_row = row.map_or(0, |(_, row)| counted(row));
@@ -124,10 +123,10 @@ impl<'a> Fleet<'a> {
 
 /// The messages of the last hour that were refused, or that a dry run has forwarded. A snapshot has only their sum.
 fn over_limit(way: &GroupDirection, kind: Concern) -> u64 {
-    let both = way.traffic.latest.hour.refused;
-    match (way.denied, kind) {
+    let both = way.traffic.latest.hour.oversized();
+    match (way.denied_for_size(), kind) {
         (None, _) => both,
-        (Some(denied), Concern::Refused) => denied.hour.messages,
-        (Some(denied), _) => both.saturating_sub(denied.hour.messages),
+        (Some(denied), Concern::Refused) => denied,
+        (Some(denied), _) => both.saturating_sub(denied),
     }
 }

@@ -200,13 +200,13 @@ fn senders(report: &Report) -> impl Iterator<Item = (RowIndex, &GroupReport)> {
 /// The refusals of a sender with a row, or else whether it is near its limit.
 fn of_sender(report: &Report, row: &GroupReport, direction: Direction) -> Vec<Attention> {
     let way = row.way(direction);
-    let counted = way.traffic.latest.hour.refused;
+    let counted = way.traffic.latest.hour.oversized();
     let listed = over_limit(report, &row.name, direction, &row.refusals, Some(way));
     let (kind, count) = match way.standing {
         _ if !listed.is_empty() => return listed,
         // Other senders have pushed its refusals out of the list.
         Some(Closeness::Over) if counted > 0 && report.unlisted_oversized > 0 => {
-            match way.denied.map(|denied| denied.hour.messages) {
+            match way.denied_for_size() {
                 Some(denied @ 1..) => (Concern::Refused, denied),
                 None if !report.dry_run => (Concern::Refused, counted),
                 _ => (Concern::DryRun, counted),
@@ -286,11 +286,11 @@ fn over_limit(
     // The list drops entries, and others count on for months. The row is exact, but a snapshot does not tell the two kinds apart.
     let has_one_kind = by_kind.len() == 1;
     let exact = |kind| {
-        let over_limit = way?.traffic.latest.hour.refused;
-        match (way?.denied, kind) {
+        let over_limit = way?.traffic.latest.hour.oversized();
+        match (way?.denied_for_size(), kind) {
             (None, _) => has_one_kind.then_some(over_limit),
-            (Some(denied), Concern::Refused) => Some(denied.hour.messages),
-            (Some(denied), _) => over_limit.checked_sub(denied.hour.messages),
+            (Some(denied), Concern::Refused) => Some(denied),
+            (Some(denied), _) => over_limit.checked_sub(denied),
         }
     };
 

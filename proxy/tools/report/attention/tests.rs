@@ -132,10 +132,7 @@ fn a_sender_stays_if_either_its_row_or_its_refusal_is_missing() {
         );
     }
     let report = site.report();
-    assert_eq!(
-        report.full_tables,
-        ["users", "clients", "addresses", "refusals"]
-    );
+    assert_eq!(report.full_tables, ["addresses", "refusals"]);
     assert!(report.no_match_notes[0].contains("--debug-for"));
 }
 

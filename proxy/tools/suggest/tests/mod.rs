@@ -93,7 +93,7 @@ impl Site {
     /// Returns whether the message is within its limit.
     fn send(&self, traffic: &Traffic, (sender, address, size): &Message) -> bool {
         let ((fields, limits), connection) = (self.client(sender), &mut Default::default());
-        traffic.meter(connection);
+        let meter = traffic.meter(connection);
         let (address, copy) = address.split_once(" CC ").unwrap_or((address, ""));
         let mut message = judged(&limits, if copy.is_empty() { address } else { copy }, *size);
         (message.address, message.has_copies) = (address.as_bytes(), !copy.is_empty());
@@ -102,7 +102,7 @@ impl Site {
                 (policy::Direction::ToClient, VerdictKind::Allowed);
         }
         traffic.observe(connection, &message);
-        traffic.add_samples(connection, || fields);
+        traffic.add(connection, &meter, || fields);
         message.verdict == VerdictKind::Allowed
     }
 }

@@ -53,7 +53,7 @@ pub(super) fn details(
 fn without_row<'a>(scope: &TableScope<'a>, row: &Named) -> Vec<Part<'a>> {
     let kind = row.details.name();
     let why = Part::Note(Text::of(format!(
-        "This {kind} has no row of its own now. sizegate keeps a limited number of rows, and only until it restarts."
+        "This {kind} has no row of its own now. sizegate keeps a limited number of addresses, and of users and clients that have left."
     )));
     let refusals = |name_in: fn(&MessageReport) -> Option<&str>| {
         let all = scope.report.oversized.iter();

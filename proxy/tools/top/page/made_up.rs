@@ -30,7 +30,7 @@ async fn a_report_in_json_gets_the_answer_to_its_question() {
 }
 
 /// A line has a path with its query, and a report.
-fn answer(line: &str) -> Value {
+pub(crate) fn answer(line: &str) -> Value {
     let (path, report): (String, Report) = serde_json::from_str(line).unwrap();
     let question = PageQuestion::of(&path.parse().unwrap()).unwrap();
     json!(Answer::new(&report, &question, &[None, None]))

@@ -14,7 +14,7 @@ mod details;
 mod document;
 mod histogram;
 #[cfg(test)]
-mod made_up;
+pub(crate) mod made_up;
 mod overview;
 mod question;
 mod tabs;
@@ -110,7 +110,8 @@ async fn answer(facts: Facts, question: PageQuestion) -> Result<String, Blocking
             let found = question
                 .searches()
                 .map(|filter| filter.map(|filter| facts.search(&filter)));
-            let answer = Answer::new(&facts.report(Suggestion::Omitted), &question, &found);
+            let report = facts.report_for(&[&question.query.filter, &question.row_in_details()]);
+            let answer = Answer::new(&report, &question, &found);
             json_text(&answer)
         })
         .await

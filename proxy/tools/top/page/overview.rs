@@ -246,7 +246,10 @@ fn refusals(scope: &TableScope<'_>) -> Figure {
         label: Text::of(over_words(scope)) + " " + scope.within(span),
         value: notation.count(over),
         colour: (over > 0).then_some(Emphasis::Alarm),
-        remark: remark.into(),
+        remark: Text::joined(
+            [Some(remark), traffic::for_rate(scope, over, sent.over_rate)].map(Text::of),
+            ", ",
+        ),
     }
 }
 

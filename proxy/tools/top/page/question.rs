@@ -47,6 +47,17 @@ impl PageQuestion {
         Ok(Self { query, details })
     }
 
+    /// A filter that finds the client or the user in the open details, which need not be among the heaviest.
+    pub(super) fn row_in_details(&self) -> String {
+        match &self.details {
+            Some(row) if row.details == RowKind::Client => filter_for(row),
+            Some(row) if row.details == RowKind::User => {
+                format!("user:{}", row.name.replace(',', "*"))
+            }
+            _ => String::new(),
+        }
+    }
+
     /// The searches in the records: for the filter, and for the client in the open details.
     pub(super) fn searches(&self) -> [Option<String>; 2] {
         let client = self.details.as_ref();

@@ -53,6 +53,7 @@ export type Busy = {
   name: string;
   messages: number;
   bytes: number;
+  is_lower_bound?: boolean;
   user?: string;
   client?: string;
   vhost?: string;
@@ -64,8 +65,6 @@ export type BusyLists = {
   users: Array<Busy>;
   clients: Array<Busy>;
   forwarded: Load;
-  unattributed: Load;
-  unattributed_to_users: Load;
 };
 
 export type ByDirection<T> = {
@@ -84,16 +83,18 @@ export type ClientName = {
 export type ClientShare = {
   index: number;
   percent: number;
+  rivals: number;
 };
 
 export type Closeness = "near" | "over";
 
 export type Concern = "problem" | "refused" | "dry run" | "too low" | "near";
 
-export type Count<T = number> = {
-  messages: T;
-  bytes: T;
-  refused: T;
+export type Count = {
+  messages: number;
+  bytes: number;
+  refused: number;
+  over_rate?: number;
 };
 
 export type Enforcement = "enforced" | "dry run" | "no limits";
@@ -105,6 +106,19 @@ export type FoundRecords = {
   complete_since: string;
   shortened: Array<[string, string]>;
   gaps: Array<Gap>;
+};
+
+export type FurtherRows = {
+  filter: string;
+  users: FurtherSums;
+  clients: FurtherSums;
+};
+
+export type FurtherSums = {
+  rows: number;
+  counts: ByDirection<Latest<Count>>;
+  now: ByDirection<TrafficRate>;
+  is_lower_bound: Latest<boolean>;
 };
 
 export type Gap = {
@@ -151,8 +165,8 @@ export type GroupWay = {
   over_other_limits?: Latest<Array<number>>;
   limit: number;
   rule: string;
-  hour: Count<number>;
-  day: Count<number>;
+  hour: Count;
+  day: Count;
 } & TrafficRate;
 
 export type Ids = {
@@ -293,8 +307,9 @@ export type Report = {
   by_user: Array<Group>;
   by_address: Array<Address>;
   by_client: Array<Group>;
-  counted_clients: number;
-  unnoted_clients: number;
+  unlisted_users: number;
+  unlisted_clients: number;
+  further?: FurtherRows;
   rules: Array<Rule>;
   unlisted_rules: number;
   exact_from: [number, number];
@@ -347,8 +362,8 @@ export type Slot = {
   age_seconds: number;
   began_at: number;
   seconds: number;
-  sent: Count<number>;
-  received: Count<number>;
+  sent: Count;
+  received: Count;
   senders: BusyLists;
   receivers: BusyLists;
 };
@@ -366,8 +381,8 @@ export type Totals = {
   limit: number;
   rule: string;
   other_limits: Array<OtherLimit>;
-  hour: Count<number>;
-  day: Count<number>;
+  hour: Count;
+  day: Count;
 };
 
 export type TrafficRate = {

@@ -36,7 +36,9 @@ pub(super) fn traffic(overview: &TableScope<'_>) -> Vec<TrafficChoice> {
     let listeners = report.listen.join(" or ");
     let why = format!("No messages yet. Point a client at {listeners} instead of the broker.");
     let choice = |key, title: &str, listing: Listing<'_>, intro: Option<Text>, most| {
-        let count = scope.notation.count(listing.rows.len() as u64);
+        let count = scope
+            .notation
+            .count((listing.rows.len() + listing.unlisted) as u64);
         let blocks = introduced(listing, intro, title, most);
         let blocks = blocks.unwrap_or_else(|| nothing(scope, &why, &report.no_match_notes));
         let card = Card::new(key, title, blocks);
@@ -45,8 +47,8 @@ pub(super) fn traffic(overview: &TableScope<'_>) -> Vec<TrafficChoice> {
     let of_names = |table: TrafficTable, listing, intro| {
         let name = table.name();
         let mut choice = choice(name, &capitalized(name), listing, intro, MAX_TRAFFIC_ROWS);
-        if traffic::is_full(scope, table) {
-            let remark = format!("This table is full, so some {name} have no row of their own.");
+        if table != TrafficTable::Addresses && traffic::is_full(scope, table) {
+            let remark = format!("Some {name} that have left no longer have a row.");
             choice.card.remark = remark.into();
         }
         choice

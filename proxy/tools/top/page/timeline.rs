@@ -12,6 +12,7 @@ use crate::tools::top::headings::{BYTE_RATE, CLIENT, MESSAGE_RATE, USER};
 use crate::tools::top::query::Measure;
 use crate::tools::top::tables::TableScope;
 use crate::tools::top::tables::timeline::{self, peak, rate_text, total};
+use crate::tools::top::tables::traffic::for_rate;
 
 #[derive(Debug, Serialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
@@ -135,7 +136,8 @@ impl Bar {
                 notation.count(refused),
                 over_words(scope).to_lowercase()
             );
-            Text::of(", ") + Text::of(words).marked(Emphasis::Alarm)
+            let rate = for_rate(scope, refused, sums.over_rate).map(|it| format!(" ({it})"));
+            Text::of(", ") + (Text::of(words) + rate).marked(Emphasis::Alarm)
         });
 
         let rate = rate_text(scope, slot.rate(total(scope, slot)));
@@ -176,12 +178,11 @@ impl Bar {
 /// The busiest users and clients of a slot, and the names of these clients in lines.
 fn busy_lists(scope: &TableScope<'_>, slot: &SlotReport) -> (Vec<BusyList>, String) {
     let measure = scope.query.measure();
-    let (_, all) = slot.way(scope.query.direction);
     let mut clients = String::new();
     let lists = timeline::busiest(scope, slot).into_iter().map(|listing| {
-        let (heading, unknown) = match listing.shown.iter().any(|(it, _)| *it == USER) {
-            true => (USER, all.unattributed_to_users),
-            false => (CLIENT, all.unattributed),
+        let heading = match listing.shown.iter().any(|(it, _)| *it == USER) {
+            true => USER,
+            false => CLIENT,
         };
         let mut items = Vec::new();
         for mut row in listing.rows {
@@ -194,11 +195,7 @@ fn busy_lists(scope: &TableScope<'_>, slot: &SlotReport) -> (Vec<BusyList>, Stri
             items.push((row.key, name + " " + rate.marked(Emphasis::Short)));
         }
 
-        if measure.of(unknown) > 0 {
-            let share = timeline::share(scope, measure.of(unknown), total(scope, slot));
-            let words = Text::of(format!("{share} unattributed"));
-            items.push((String::new(), words.marked(Emphasis::Warning)));
-        } else if items.is_empty() {
+        if items.is_empty() {
             let none = if scope.filter.is_empty() {
                 "none"
             } else {

@@ -11,10 +11,9 @@ use crate::tools::report::{GroupReport, RuleReport};
 use crate::tools::shared::rich::Text;
 use crate::tools::shared::text::{Heading, age, time_of_day};
 use crate::tools::top::headings::*;
-use crate::tools::top::query::Measure;
 use crate::tools::top::tables::details::{self, Fact, ListKind, Part, Title};
 use crate::tools::top::tables::profile::{SELECTOR, profile, rates, sums};
-use crate::tools::top::tables::timeline::{ago, unattributed};
+use crate::tools::top::tables::timeline::ago;
 use crate::tools::top::tables::{Listing, Row, Subject, TableScope, records};
 
 /// Returns the filter for the records that it shows, if any.
@@ -181,11 +180,6 @@ impl Details<'_> {
             let (total, lists) = slot.way(direction);
             self.sheet
                 .title(&format!("{title}: {}", sums(scope, total)));
-            if lists.unattributed.messages > 0 {
-                let [bytes, messages] = [Measure::Bytes, Measure::Messages]
-                    .map(|measure| unattributed(scope, slot, direction, measure));
-                self.sheet.field("Unattributed", &format!("{bytes} of the bytes and {messages} of the messages, so the rates below may be too low"));
-            }
 
             for (mut label, list) in ["Users", "Clients"]
                 .into_iter()
@@ -193,7 +187,10 @@ impl Details<'_> {
             {
                 for it in list {
                     let facts = [
-                        Some(rates(scope, slot.rate(it.bytes), slot.rate(it.messages))),
+                        Some(
+                            scope.notation.bound(it.is_lower_bound).to_string()
+                                + &rates(scope, slot.rate(it.bytes), slot.rate(it.messages)),
+                        ),
                         it.vhost.as_ref().map(|vhost| format!("in {vhost}")),
                         it.peer.map(|peer| format!("from {peer}")),
                     ];

@@ -87,6 +87,10 @@ impl Screen {
         is_new.then(|| self.wanted.clone())
     }
 
+    pub(super) fn filter(&self) -> &str {
+        self.controls.query.filter.trim()
+    }
+
     pub(super) fn show_found(&mut self, found: FoundRecords) {
         self.found = Some(found);
     }

@@ -307,12 +307,7 @@ fn a_filter_finds_each_kind_of_name_in_each_view_and_in_any_case() {
     desk.expect("/10.0.0.1\n", &["camera", "sensor"]);
     desk.expect(
         "/10.0.0.2\n",
-        &[
-            "Nothing matches \"10.0.0.2\"",
-            "--no-advertise",
-            "A connected client is not listed until it has had a message; see --debug-for",
-            "!full",
-        ],
+        &["Nothing matches \"10.0.0.2\"", "--no-advertise", "!full"],
     );
     desk.expect("/shop\n6", &["--limit vhost:shop=20MB 20MB", "!uploader"]);
     desk.expect(
@@ -460,7 +455,7 @@ fn each_view_shows_full_tables_with_wide_and_control_characters() {
     let report = crowd(540, "工場\x1b[2J\r\n\u{9b}e\u{301}");
     let notes = [
         "Nothing matches",
-        "clients, addresses and refusals are full",
+        "addresses and refusals are full",
         "--debug-for",
     ];
     expect(&everything(&report, "nobody").join("\n"), &notes);

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use super::peak::Peak;
-use super::traffic::without_own_row;
+use super::traffic::{is_full, without_own_row};
 use super::{Listing, Notation, Row, Subject, TableScope, Tone, cell, listed, rule_cell};
 use crate::tools::report::AddressReport;
 use crate::tools::report::marks::SAMPLED;
@@ -68,7 +68,8 @@ pub(crate) fn addresses<'a>(scope: &TableScope<'a>, sort: Sort) -> Listing<'a> {
         ],
         sorted_by: Some(sorted_by),
         caveat: without_own_row(scope, TrafficTable::Addresses, &matches),
-        total: None,
+        total: is_full(scope, TrafficTable::Addresses).then(|| incomplete(scope)),
+        unlisted: 0,
         rows: rows.collect(),
     }
 }
@@ -87,7 +88,7 @@ pub(super) fn address_row<'a>(
         cell(ADDRESS, RowKind::Address.link(&entry.address)),
         cell(USERS, listed(&entry.users)),
         cell(SENDERS, Text::joined(senders, ", ")),
-        cell(LARGEST, sampled() + peak.largest(notation)).by(entry.largest),
+        cell(LARGEST, sampled() + peak.largest(scope)).by(entry.largest),
         scope.limit(entry.limit),
         peak.share(notation, sampled()),
         rule_cell(&entry.rule),
@@ -112,6 +113,14 @@ pub(super) fn address_row<'a>(
 
     let tone = Tone::of(entry.over_limit);
     Row::new(&entry.address, Subject::Address(entry), tone, cells)
+}
+
+fn incomplete(scope: &TableScope<'_>) -> Text {
+    let full = Text::of("The table of addresses is full, so some have no row of their own.");
+    full + scope
+        .notation
+        .is_page()
+        .then(|| Text::of(" ") + address_note(scope))
 }
 
 /// Says how exact the figures of a running sizegate are.

@@ -125,10 +125,6 @@ fn detail(scope: &TableScope<'_>, entry: &Attention) -> Text {
     let relation = if size > limit { ">" } else { "of" };
     let (size, limit) = (notation.beside(*size, *limit), notation.limit(*limit));
     let figures = Text::of(format!("{size} {relation} {limit}"));
-    if let Some(remark) = entry.other_limit(report, |it| notation.limit(it)) {
-        return figures + "; " + remark;
-    }
-
     let origin = match entry.row {
         // The rule is the row's name.
         Some(RowIndex::Rules(_)) => None,
@@ -141,6 +137,9 @@ fn detail(scope: &TableScope<'_>, entry: &Attention) -> Text {
         let which = if has_one_address { "" } else { "the latest " };
         format!("; {which}to {}", latest.address)
     });
+    if let Some(remark) = entry.other_limit(report, |it| notation.limit(it)) {
+        return figures + "; " + remark + latest.map(|it| format!(", to {}", it.address));
+    }
     let which = (entry.count > 1).then_some(" was the largest");
     figures + origin.map(|it| format!(" ({it})")) + which + address
 }

@@ -155,7 +155,8 @@ pub(crate) fn refusals<'a>(
     let listed = listed.fold(0, u64::saturating_add);
     let counted = |span: Span| {
         let ways = row.iter().flat_map(|row| [&row.sent, &row.received]);
-        ways.map(|way| span.of(&way.traffic.latest).refused).sum()
+        ways.map(|way| span.of(&way.traffic.latest).oversized())
+            .sum()
     };
     let caveat = match [Span::Hour, Span::Day].map(counted) {
         [hour, _] if hour > listed => {
@@ -227,7 +228,7 @@ fn shares<'a>(scope: &TableScope<'a>, rule: &RuleReport) -> Part<'a> {
         let peak = Peak::of_way(way);
         let cells = [
             cell(heading, scope.row_name(kind, group)),
-            cell(LARGEST, peak.largest(scope.notation)).by(way.largest),
+            cell(LARGEST, peak.largest(scope)).by(way.largest),
             peak.share(scope.notation, Text::default()),
         ];
         let cells = cells.into_iter().chain(scope.vhosts(&group.vhosts));

@@ -43,6 +43,7 @@ pub(crate) fn rules<'a>(scope: &TableScope<'a>) -> Listing<'a> {
         sorted_by: None,
         caveat: None,
         total: None,
+        unlisted: 0,
         rows: rows.collect(),
     }
 }
@@ -155,6 +156,7 @@ pub(crate) fn largest<'a>(scope: &TableScope<'a>) -> Listing<'a> {
         sorted_by: Some(SIZE),
         caveat: None,
         total: None,
+        unlisted: 0,
         rows: rows.collect(),
     }
 }

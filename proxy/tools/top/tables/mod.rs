@@ -48,6 +48,8 @@ pub(crate) struct Listing<'a> {
     /// A sentence beside the rows, such as their sums.
     pub(super) total: Option<Text>,
     pub(super) rows: Vec<Row<'a>>,
+    /// The further rows that sizegate has.
+    pub(super) unlisted: usize,
 }
 
 impl Listing<'_> {

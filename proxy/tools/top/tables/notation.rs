@@ -198,7 +198,7 @@ fn spelled_limit(limit: u64) -> String {
 }
 
 const TOO_LOW: &str =
-    "This may be too low, because a table was full or because small messages are only sampled.";
+    "This may be too low, because a row was dropped or because small messages are only sampled.";
 const BINARY_UNITS: [&str; 7] = [" bytes", " KiB", " MiB", " GiB", " TiB", " PiB", " EiB"];
 const DECIMAL_UNITS: [&str; 7] = [" bytes", " kB", " MB", " GB", " TB", " PB", " EB"];
 const LIMIT_UNITS: [(u64, &str); 6] = [

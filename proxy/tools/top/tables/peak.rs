@@ -1,6 +1,6 @@
 //! The cells for the largest message of a user, a client or an address.
 
-use super::{Cell, Notation, cell};
+use super::{Cell, Notation, TableScope, cell};
 use crate::tools::report::marks::Closeness;
 use crate::tools::report::{AddressReport, GroupDirection};
 use crate::tools::shared::rich::{Run, Text, quiet};
@@ -35,9 +35,20 @@ impl Peak {
         }
     }
 
-    pub(super) fn largest(&self, notation: Notation) -> Text {
+    pub(super) fn largest(&self, scope: &TableScope<'_>) -> Text {
+        let (report, notation) = (scope.report, scope.notation);
+        // The counts beside it began at the start. Scripts read the numbers of `--once`.
+        let is_earlier = |age: &u64| {
+            report.has_earlier_sizes
+                && *age > report.uptime_seconds
+                && notation != Notation::Printed
+        };
         match self.size {
             0 if notation.is_page() => notation.none().into(),
+            size if let Some(age) = self.age_seconds.filter(is_earlier) => {
+                Text::of(notation.beside(size, self.limit))
+                    + quiet(format!(" ({})", notation.when(age)))
+            }
             size => notation.dated(size, self.limit, self.age_seconds),
         }
     }

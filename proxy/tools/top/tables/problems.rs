@@ -253,6 +253,7 @@ pub(crate) fn these_refusals<'a>(
         sorted_by: None,
         caveat: None,
         total: None,
+        unlisted: 0,
         rows: rows.collect(),
     }
 }

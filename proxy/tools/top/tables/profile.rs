@@ -2,6 +2,7 @@
 
 use super::details::{Fact, Part, Title, Way};
 use super::peak::Peak;
+use super::traffic::over_limit;
 use super::{TableScope, UNAVAILABLE};
 use crate::services::traffic::Count;
 use crate::tools::report::selector::{INSTEAD, RowSelector};
@@ -117,10 +118,10 @@ pub(crate) fn sums(scope: &TableScope<'_>, sums: &Count) -> String {
         _ => "messages",
     };
     format!(
-        "{} in {} {noun}, {} over the limit",
+        "{} in {} {noun}, {}",
         scope.notation.bytes(sums.bytes),
         scope.notation.count(sums.messages),
-        scope.notation.count(sums.refused)
+        over_limit(scope, *sums)
     )
 }
 
@@ -131,5 +132,6 @@ pub(crate) fn rates(scope: &TableScope<'_>, bytes: f64, messages: f64) -> String
 
 pub(crate) const SELECTOR: &str = "Selector";
 const ALL_CLIENTS: &str = "It matches all clients of this user.";
-const INCOMPLETE: &str = "A table was full, so these figures may be too low.";
+const INCOMPLETE: &str =
+    "sizegate may have dropped its row while it was away, so these figures may be too low.";
 const UNSEEN: &str = "With MQTT 5.0 or AMQP 1.0, it is told its limit, so its library may hold back a larger message; see --no-advertise.";

@@ -2,8 +2,6 @@
 
 use std::cmp::Reverse;
 
-use policy::Direction;
-
 use super::{Listing, Row, Subject, TableScope, Tone, UNAVAILABLE, cell};
 use crate::tools::report::marks::NO_USER;
 use crate::tools::report::timeline::{BusyLists, BusyReport, SlotReport};
@@ -23,9 +21,9 @@ pub(crate) fn slots<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     };
 
     let slots = query.span.of(timeline);
-    let has_unknown = slots
+    let has_rates = slots
         .iter()
-        .any(|slot| slot.way(query.direction).1.unattributed.messages > 0);
+        .any(|slot| slot.way(query.direction).0.over_rate > 0);
 
     let rows = slots.iter().rev().filter_map(|slot| {
         let (total, lists) = slot.way(query.direction);
@@ -47,10 +45,7 @@ pub(crate) fn slots<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             cell(MOST_BYTES, most(Measure::Bytes)),
             cell(MOST_MESSAGES, most(Measure::Messages)),
         ];
-        if has_unknown {
-            let share = unattributed(scope, slot, query.direction, query.measure());
-            cells.push(cell(UNATTRIBUTED, share));
-        }
+        cells.extend(has_rates.then(|| cell(OVER_RATE, count(total.over_rate))));
 
         let is_kept = scope.filter.is_empty() || !users.is_empty() || !clients.is_empty();
         is_kept.then(|| {
@@ -84,8 +79,8 @@ pub(crate) fn slots<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             OVER,
             MOST_BYTES,
             MOST_MESSAGES,
-            UNATTRIBUTED,
             UTC,
+            OVER_RATE,
         ],
         shown: vec![
             (AGO, 0),
@@ -93,7 +88,7 @@ pub(crate) fn slots<'a>(scope: &TableScope<'a>) -> Listing<'a> {
             (BYTE_RATE, bytes),
             (MESSAGE_RATE, messages),
             (OVER, 3),
-            (UNATTRIBUTED, 2),
+            (OVER_RATE, 4),
             (MOST_BYTES, most_bytes),
             (MOST_MESSAGES, most_messages),
         ],
@@ -111,18 +106,12 @@ pub(crate) fn busiest<'a>(scope: &TableScope<'a>, slot: &SlotReport) -> Vec<List
 
     let listings = tables.map(|(heading, mut busy)| {
         busy.sort_by_key(|it| Reverse(measure.of(it.load())));
-        let unknown = if heading == USER {
-            lists.unattributed_to_users
-        } else {
-            lists.unattributed
-        };
         let notation = scope.notation;
-        let bound = || notation.bound(unknown.messages > 0);
-
         let rows = busy.iter().take(RANKED).map(|&party| {
+            let bound = || notation.bound(party.is_lower_bound);
             let bytes = bound() + notation.byte_rate(slot.rate(party.bytes));
             let messages = match notation.message_rate(slot.rate(party.messages)) {
-                few if few == "<0.1" && unknown.messages > 0 => Text::of(">0"),
+                few if few == "<0.1" && party.is_lower_bound => Text::of(">0"),
                 rate => bound() + rate,
             };
             let name = match heading {
@@ -154,7 +143,6 @@ pub(crate) fn busiest<'a>(scope: &TableScope<'a>, slot: &SlotReport) -> Vec<List
 }
 
 /// The busiest user, or its client if that has caused most of the user's load.
-/// The name has a mark if the unattributed messages could hide a busier one.
 pub(crate) fn leader(
     scope: &TableScope<'_>,
     lists: &BusyLists,
@@ -178,16 +166,11 @@ pub(crate) fn leader(
     let client = clients.min_by_key(|client| Reverse(load(client)));
 
     let leader = client.or(user)?;
-    let unknown = if client.is_some() {
-        lists.unattributed
-    } else {
-        lists.unattributed_to_users
-    };
-    let name = scope.separated(&leader.name, leader.user.as_deref());
-    Some(match measure.of(unknown) > load(leader) {
-        true => format!("{name} (?)"),
-        false => name.to_string(),
-    })
+    Some(
+        scope
+            .separated(&leader.name, leader.user.as_deref())
+            .to_string(),
+    )
 }
 
 /// The height of a slot's bar: what all clients have got through, in the chosen direction and measure.
@@ -212,27 +195,6 @@ pub(crate) fn rate_text(scope: &TableScope<'_>, rate: f64) -> String {
         Measure::Bytes => scope.notation.byte_rate(rate),
         Measure::Messages => scope.notation.message_rate(rate) + " msg/s",
     }
-}
-
-/// The share of a slot whose clients are unknown.
-pub(crate) fn unattributed(
-    scope: &TableScope<'_>,
-    slot: &SlotReport,
-    direction: Direction,
-    measure: Measure,
-) -> String {
-    let (_, lists) = slot.way(direction);
-    share(
-        scope,
-        measure.of(lists.unattributed),
-        measure.of(lists.forwarded),
-    )
-}
-
-/// Rounded up.
-pub(crate) fn share(scope: &TableScope<'_>, part: u64, all: u64) -> String {
-    let percent = (u128::from(part) * 100).div_ceil(all.max(1).into());
-    scope.notation.percent(percent as u64)
 }
 
 /// The time since a slot began. Whole hours would not tell the slots of a day apart.

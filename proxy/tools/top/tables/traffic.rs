@@ -10,19 +10,85 @@ use super::{Listing, Row, Subject, TableScope, Tone, cell, rule_cell};
 use crate::services::traffic::Count;
 use crate::tools::report::GroupReport;
 use crate::tools::report::busiest::ClientShare;
+use crate::tools::report::row_search::{FurtherRows, FurtherSums};
 use crate::tools::report::wanted::Match;
-use crate::tools::shared::rich::{RowKind, Text};
+use crate::tools::shared::rich::{RowKind, Text, quiet};
 use crate::tools::shared::text::Heading;
 use crate::tools::top::filter::TrafficTable;
 use crate::tools::top::headings::*;
 use crate::tools::top::query::{Sort, Span};
 
 pub(crate) fn users<'a>(scope: &TableScope<'a>) -> Listing<'a> {
-    groups(scope, USER, &scope.filter.groups(&scope.report.by_user))
+    let report = scope.report;
+    let further = searched(scope).map(|it| it.users);
+    whole_table(
+        scope,
+        (USER, &report.by_user),
+        report.unlisted_users,
+        further,
+    )
 }
 
 pub(crate) fn clients<'a>(scope: &TableScope<'a>) -> Listing<'a> {
-    groups(scope, CLIENT, &scope.filter.groups(&scope.report.by_client))
+    let report = scope.report;
+    let further = searched(scope).map(|it| it.clients);
+    whole_table(
+        scope,
+        (CLIENT, &report.by_client),
+        report.unlisted_clients,
+        further,
+    )
+}
+
+/// None unless sizegate has searched all its rows for the filter.
+fn searched<'a>(scope: &TableScope<'a>) -> Option<&'a FurtherRows> {
+    let further = scope.report.further.as_ref();
+    further.filter(|it| it.filter == scope.query.filter.trim())
+}
+
+/// The rows that the filter keeps, with a sentence about them and about those that the report does not list.
+fn whole_table<'a>(
+    scope: &TableScope<'a>,
+    (heading, rows): (Heading, &'a [GroupReport]),
+    unlisted: usize,
+    further: Option<FurtherSums>,
+) -> Listing<'a> {
+    let kept = scope.filter.groups(rows);
+    let mut listing = groups(scope, heading, &kept);
+    let table = table_of(heading);
+    let is_filtered = !scope.filter.is_empty();
+    listing.unlisted = match further {
+        Some(further) => further.rows,
+        None if is_filtered => 0,
+        None => unlisted,
+    };
+
+    let are_exact = !kept.is_empty() && listing.rows.iter().all(|row| row.is_exact);
+    let may_lack_rows = is_full(scope, table) || further.is_none() && unlisted > 0;
+    let further = further.unwrap_or_default();
+    let sums = (is_filtered && are_exact).then(|| total(scope, &kept, further, may_lack_rows));
+    let extent = (listing.unlisted > 0).then(|| {
+        let all = scope.notation.count((kept.len() + listing.unlisted) as u64);
+        let rest = match (is_filtered, scope.report.now.is_some()) {
+            (true, _) => " that match; sizegate top --json --filter lists them all",
+            (false, true) => "; a filter finds the others",
+            (false, false) => "",
+        };
+        Text::of(format!(
+            "These are the heaviest of {all} {}{rest}.",
+            table.name()
+        ))
+    });
+    let sentences = Text::joined([sums, extent].map(Text::of), " ");
+    listing.total = (!sentences.is_empty()).then_some(sentences);
+    listing
+}
+
+fn table_of(heading: Heading) -> TrafficTable {
+    match heading {
+        USER => TrafficTable::Users,
+        _ => TrafficTable::Clients,
+    }
 }
 
 /// These rows of users or of clients.
@@ -45,11 +111,6 @@ pub(crate) fn groups<'a>(
         row.is_exact = *quality == Match::Exact;
     }
     rows.sort_by_key(|(order, row)| Reverse((row.is_exact, *order)));
-    let table = match heading {
-        USER => TrafficTable::Users,
-        _ => TrafficTable::Clients,
-    };
-    let counts_only_matches = matches.iter().all(|it| *it == Match::Exact);
 
     let (volume, opposite) = match query.direction {
         Direction::ToBroker => (SENT, RECEIVED),
@@ -83,6 +144,7 @@ pub(crate) fn groups<'a>(
     if heading == CLIENT {
         printed.extend([PROTOCOL, CONNECTIONS, LOGINS]);
     }
+    printed.push(OVER_RATE);
 
     // The overview sorts by the current rates, and has fewer columns.
     let mut paged = match sort {
@@ -103,8 +165,9 @@ pub(crate) fn groups<'a>(
         ),
         printed,
         paged,
-        caveat: without_own_row(scope, table, &matches),
-        total: total(scope, table, groups).filter(|_| counts_only_matches),
+        caveat: without_own_row(scope, table_of(heading), &matches),
+        total: None,
+        unlisted: 0,
         shown: vec![
             (heading, 0),
             (VHOST, 5),
@@ -122,6 +185,7 @@ pub(crate) fn groups<'a>(
             (LIMIT, 4),
             (SHARE, 7),
             (OVER, 2),
+            (OVER_RATE, 3),
             (RULE, 10),
         ],
         sorted_by: Some(sorted_by),
@@ -161,31 +225,64 @@ pub(crate) fn is_full(scope: &TableScope<'_>, table: TrafficTable) -> bool {
     full.any(|name| name == table.name())
 }
 
-fn total(scope: &TableScope<'_>, table: TrafficTable, groups: &[&GroupReport]) -> Option<Text> {
-    if scope.filter.is_empty() || groups.is_empty() {
-        return None;
-    }
-
-    let query = scope.query;
-    let counts = groups
+/// The sums of all matches, also of those that are not listed.
+fn total(
+    scope: &TableScope<'_>,
+    groups: &[&GroupReport],
+    further: FurtherSums,
+    may_lack_rows: bool,
+) -> Text {
+    let (query, notation) = (scope.query, scope.notation);
+    let ways = groups.iter().map(|group| group.way(query.direction));
+    let counts = ways.clone().map(|way| *query.span.of(&way.traffic.latest));
+    let sums = counts.fold(
+        *query.span.of(further.counts.of(query.direction)),
+        Count::plus,
+    );
+    let mut bounds = groups
         .iter()
-        .map(|group| *query.span.of(&group.way(query.direction).traffic.latest));
-    let sums = counts.fold(Count::default(), Count::plus);
-    let is_partial = |group: &&GroupReport| *query.span.of(&group.is_lower_bound);
-    let notation = scope.notation;
-    let bound = notation.bound(is_full(scope, table) || groups.iter().any(is_partial));
+        .map(|it| &it.is_lower_bound)
+        .chain([&further.is_lower_bound]);
+    let bound = notation.bound(may_lack_rows || bounds.any(|it| *query.span.of(it)));
+
     let volume = format!("{} {} in ", notation.bytes(sums.bytes), query.verb());
     let messages = format!("{}, ", notation.counted(sums.messages, "message"));
-    let over = format!("{} over the limit", notation.count(sums.refused));
-    let figures = [volume, messages, over].into_iter();
-    let start = Text::of("Total of these rows: ");
+    let figures = [volume, messages, over_limit(scope, sums)].into_iter();
+    let start = Text::of(match further.rows {
+        0 => "Total of these rows: ",
+        _ => "Total of all matches: ",
+    });
     let total = figures.fold(start, |text, figure| text + bound.clone() + figure);
 
     // A terminal has the period in its title, and no room for more.
-    let rates = groups.iter().filter_map(|it| it.way(query.direction).now);
+    let rates = ways
+        .filter_map(|way| way.now)
+        .chain([*further.now.of(query.direction)]);
     let rate = notation.byte_rate(rates.map(|now| now.bytes_per_second).sum());
-    let more = Text::of(" ") + scope.within(query.span) + format!(". Their rate is now {rate}");
-    Some(total + notation.is_page().then_some(more) + ".")
+    let more = Text::of(" ")
+        + scope.within(query.span)
+        + ". Their rate is now "
+        + notation.bound(may_lack_rows)
+        + rate;
+    total + notation.is_page().then_some(more) + "."
+}
+
+/// How many of some messages were over a size limit, and how many beyond a rate.
+pub(crate) fn over_limit(scope: &TableScope<'_>, sums: Count) -> String {
+    let [sizes, rates] = [sums.oversized(), sums.over_rate].map(|it| scope.notation.count(it));
+    match sums.over_rate {
+        0 => format!("{sizes} over the limit"),
+        _ => format!("{sizes} over the size limit and {rates} beyond a rate"),
+    }
+}
+
+/// The part of some refusals that a rate has caused, as the end of a sentence.
+pub(crate) fn for_rate(scope: &TableScope<'_>, refused: u64, over_rate: u64) -> Option<String> {
+    match over_rate {
+        0 => None,
+        all if all >= refused => Some("for a rate".to_owned()),
+        some => Some(format!("{} for a rate", scope.notation.count(some))),
+    }
 }
 
 /// A row, after the figures by which it is sorted.
@@ -201,13 +298,8 @@ fn group<'a>(
         [&group.sent, &group.received, way].map(|way| span.of(&way.traffic.latest));
     let denied = *span.of(&way.denied.unwrap_or_default());
     // Refused deliveries must not look like 0 in a terminal's view of sent messages. The page counts one direction.
-    let [messages, over_limit] = scope.notation.pick(
-        [
-            sent.messages + received.messages,
-            sent.refused + received.refused,
-        ],
-        [own.messages, own.refused],
-    );
+    let counted = scope.notation.pick(sent.plus(*received), *own);
+    let (messages, over_limit) = (counted.messages, counted.refused);
     let per_second = way.peak_messages_per_second.map(|peaks| *span.of(&peaks));
     let is_earlier = *span.of(&way.largest_is_earlier);
     let percent = way.limit_percent.filter(|_| !is_earlier);
@@ -234,6 +326,15 @@ fn group<'a>(
     let marked = |heading, figure: u64, text: Text| {
         cell(heading, notation.bound(is_bound) + text).by(figure)
     };
+    // A terminal has a column for the rates.
+    let refusals = |heading, all: u64| {
+        let rate = for_rate(scope, all, counted.over_rate).filter(|_| notation.is_page());
+        marked(
+            heading,
+            all,
+            notation.over(all) + quiet(rate.map(|it| format!(" ({it})"))),
+        )
+    };
     let peak = Peak {
         percent,
         ..Peak::of_way(way)
@@ -248,11 +349,11 @@ fn group<'a>(
         scope.optional(CONNECTIONS, group.connections, false),
         scope.optional(LOGINS, group.logins, group.logins_is_lower_bound),
         cell(FROM, &group.from),
-        marked(LARGEST, way.largest, peak.largest(notation)),
+        marked(LARGEST, way.largest, peak.largest(scope)),
         scope.limit(way.traffic.limit),
         peak.share(notation, Text::default()),
         rule_cell(&way.traffic.rule),
-        marked(OVER, over_limit, notation.over(over_limit)),
+        refusals(OVER, over_limit),
         marked(MESSAGES, messages, notation.count(messages).into()),
         scope.optional(PER_SECOND, per_second, is_bound),
         marked(SENT, sent.bytes, notation.bytes(sent.bytes).into()),
@@ -261,13 +362,20 @@ fn group<'a>(
             received.bytes,
             notation.bytes(received.bytes).into(),
         ),
-        marked(REFUSED, denied.messages, notation.over(denied.messages)),
+        refusals(REFUSED, denied.messages),
     ];
 
     if let Some(now) = way.now {
         let (bytes, messages) = (now.bytes_per_second, now.messages_per_second);
         cells.push(cell(NOW, notation.byte_rate(bytes)).by_rate(bytes));
         cells.push(cell(MESSAGES_NOW, notation.message_rate(messages)).by_rate(messages));
+    }
+    if scope.report.sent.latest.day.over_rate > 0 {
+        cells.push(marked(
+            OVER_RATE,
+            counted.over_rate,
+            notation.over(counted.over_rate),
+        ));
     }
     cells.extend(scope.vhosts(&group.vhosts));
 
@@ -291,7 +399,7 @@ fn group<'a>(
     ([order, forwarded], row)
 }
 
-/// The percentage, the name and the connections of a client with a large share of the current rate. None unless the filter
+/// The percentage, the name and a remark on a client with a large share of the current rate. None unless the filter
 /// keeps it.
 pub(crate) fn busiest_now(
     scope: &TableScope<'_>,
@@ -303,7 +411,22 @@ pub(crate) fn busiest_now(
         .connections
         .filter(|count| *count > 1 && row.client.is_none());
     let several = several.map_or_else(String::new, |count| format!(" ({count} connections)"));
-    let parts = (share.percent, scope.row_name(RowKind::Client, row), several);
+    let remark = match share.rivals {
+        0 => several,
+        _ if share.percent >= MIN_LEADING_PERCENT => several,
+        rivals => {
+            let least = if scope.report.has_all_clients() {
+                ""
+            } else {
+                "at least "
+            };
+            format!(
+                " ({least}{} about as busy)",
+                scope.notation.counted(rivals, "other")
+            )
+        }
+    };
+    let parts = (share.percent, scope.row_name(RowKind::Client, row), remark);
     scope.filter.keeps(&row.found_by).then_some(parts)
 }
 
@@ -323,3 +446,6 @@ pub(crate) fn best<'a>(scope: &TableScope<'a>) -> Listing<'a> {
     listing.paged.insert(1, SENDERS);
     listing
 }
+
+/// With a smaller share, the busiest client may be just one of a fleet that floods together.
+const MIN_LEADING_PERCENT: u64 = 10;
