@@ -339,6 +339,27 @@ fn explain_shows_the_mode_and_a_wrong_one_is_an_error() {
 }
 
 #[test]
+fn plan_does_not_take_delayed_traffic_for_the_demand_and_allows_a_takeover() {
+    let folder = tempfile::tempdir().unwrap();
+    let (node, _reload) = with_file("--rate client:export=20msg/s", &[]);
+    let _replaced = node.client(Version::V311, "export");
+    let (mut client, mut broker) = node.client(Version::V311, "export");
+    let reading = publish(Version::V311, 0, 0, "t", &[0; 100]);
+    pass(&mut client, &mut broker, &reading.repeat(25), "a batch");
+    node.sidecar.nth_line("client delayed", 1);
+
+    let plan = |limits: &str| {
+        fs::write(folder.path().join("new"), limits).unwrap();
+        let listen = node.sidecar.listen().to_string();
+        String::from_utf8(run(folder.path(), &["plan", "new", &listen]).stdout).unwrap()
+    };
+    let text = plan("--rate client:export=1Mi/s\n--on-excess refuse");
+    assert!(text.contains("may hide a burst"), "{text}");
+    let text = plan("--connections client:*=1");
+    assert!(text.contains("would still pass"), "{text}");
+}
+
+#[test]
 fn plan_names_the_clients_that_have_exceeded_a_new_rate() {
     let folder = tempfile::tempdir().unwrap();
     let (node, _reload) = with_file("--rate client:*=1000msg/s", &[]);

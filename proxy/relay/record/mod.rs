@@ -218,7 +218,8 @@ impl ConnectionRecord {
         }
 
         let traffic = &self.services.traffic;
-        if let Some(sample) = traffic.add(&mut self.traffic, meter, fields) {
+        let ([sent, _], [released, _]) = (carried, meter.released);
+        if let Some(sample) = traffic.add(&mut self.traffic, meter, sent + released, fields) {
             self.broker.largest_sent.add(sample, self.carried);
         }
         if meter.own.iter().fold(0, |any, change| any | change) != 0 {

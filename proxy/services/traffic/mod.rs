@@ -54,7 +54,9 @@ pub(crate) use problems::loops::MAX_SHARERS;
 pub(crate) use problems::{
     MAX_COUNTED, MAX_LINKED, MAX_OF_KIND, Outdated, ProblemReport, Recency, client_hash,
 };
-pub(crate) use senders::copies::{ClientRow, ClientSums, LoginFigures, Omitted, Recent, UserSums};
+pub(crate) use senders::copies::{
+    ClientRow, ClientSums, Demand, LoginFigures, Omitted, Recent, UserSums,
+};
 pub(crate) use senders::listing::{
     Finding, FurtherMatches, Listed, MAX_LISTED, RowNames, RowQuery, RowSearch,
 };
@@ -162,8 +164,8 @@ impl ConnectionTraffic {
     }
 
     #[cold]
-    fn add_to_tally(&mut self, meter: &Meter) {
-        self.tally.add_turn(meter);
+    fn add_to_tally(&mut self, meter: &Meter, carried: u64) {
+        self.tally.add_turn(meter, carried);
         if let Some(presence) = &self.presence {
             // Taking the tally also frees it, so that an idle connection keeps no memory.
             presence.add_tally(&std::mem::take(&mut self.tally));
@@ -275,12 +277,14 @@ impl Traffic {
         Direction::ALL.map(|direction| sampler.threshold(direction, &self.sampling))
     }
 
-    /// Adds the messages of a turn. Returns the largest of its samples that was forwarded to the broker.
+    /// Adds the messages of a turn, in which the broker has got the `carried` bytes. Returns the largest sample that
+    /// was forwarded to the broker.
     #[inline]
     pub(crate) fn add<'a>(
         &self,
         connection: &mut ConnectionTraffic,
         meter: &Meter,
+        carried: u64,
         fields: impl FnOnce() -> ConnectionFields<'a>,
     ) -> Option<Arc<Note>> {
         let fields = LazyCell::new(fields);
@@ -295,12 +299,14 @@ impl Traffic {
 
         let [[sent, sent_over @ ..], [received, received_over @ ..]] = meter.messages;
         let is_plain = [sent_over, received_over] == [[0; 2]; 2] && connection.tally.is_empty();
-        if sent | received != 0 || !is_plain {
+        let has_messages = sent | received != 0 || !is_plain;
+        if has_messages {
             connection.addresses.lottery.end_turn(meter);
-            match &connection.presence {
-                Some(presence) if is_plain => presence.add(meter),
-                _ => connection.add_to_tally(meter),
-            }
+        }
+        match &connection.presence {
+            Some(presence) if is_plain => presence.add(meter, carried),
+            _ if has_messages => connection.add_to_tally(meter, carried),
+            _ => {}
         }
 
         if connection.addresses.has_newcomers() {

@@ -399,7 +399,7 @@ fn turn_under(
     }
     let samples = connection.samples.len();
     assert_eq!(connection.samples.capacity() > 0, samples > 0);
-    traffic.add(connection, &meter, || fields);
+    traffic.add(connection, &meter, meter.sizes[0].sum, || fields);
     samples
 }
 
@@ -508,7 +508,9 @@ fn a_message_that_ends_in_a_later_turn_is_the_largest_of_its_client() {
     let (traffic, connection) = (&scene.traffic, &mut ConnectionTraffic::default());
     let meter = traffic.meter(connection);
     traffic.observe(connection, &judged(&limits, "a", 900_000));
-    traffic.add(connection, &meter, || fields_of("backup"));
+    traffic.add(connection, &meter, meter.sizes[0].sum, || {
+        fields_of("backup")
+    });
     let clients = traffic.clients_with_largest();
     assert!(clients.iter().any(|it| it.peaks.sizes() == [900_000, 0]));
 }

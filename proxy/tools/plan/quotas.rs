@@ -1,6 +1,6 @@
 //! Finds the changes that may delay, refuse or hold a client.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use policy::{
     ClientNames, Identity, OnExcess, Policy, Quota, QuotaKind, Selector, SelectorKind, Share,
@@ -41,7 +41,7 @@ pub(super) fn judge(
     };
     let limiting = then.quotas().filter(|quota| quota.amount > 0);
     let changed = Vec::from_iter(limiting.filter(is_doubtful));
-    let mut affected = affected_clients(then.judge.policy(), &changed, observed);
+    let mut affected = affected_clients(change, &changed, observed);
 
     let (mut doubts, mut has_passed_rate) = (Vec::new(), false);
     for quota in changed {
@@ -107,19 +107,18 @@ fn may_change_modes(change: &PlannedChange) -> bool {
 }
 
 fn affected_clients<'p>(
-    policy: &'p Policy,
+    change: &'p PlannedChange,
     changed: &[&'p Quota],
     observed: &[&Observed],
 ) -> HashMap<&'p Quota, Affected> {
+    let [today, policy] = [&change.now, &change.then].map(|it| it.judge.policy());
     let is_changed = HashSet::<_>::from_iter(changed.iter().copied());
     let mut affected = HashMap::<_, Affected>::new();
     for observed in observed.iter().filter(|_| !changed.is_empty()) {
         let mut sharers = HashMap::<_, Vec<&ClientRow>>::new();
         let mut unknown = HashMap::<_, Vec<&ClientRow>>::new();
         for row in &observed.clients {
-            let peers = row.peers.iter().chain([row.sums.peer]);
-            let all = peers.flat_map(|peer| shares(policy, &Seen::of_row(row, peer).names()));
-            let own = all.filter(|it| is_changed.contains(it.quota));
+            let own = shares_of_row(policy, row).filter(|it| is_changed.contains(it.quota));
             for share in HashSet::<_>::from_iter(own.map(|it| (it.quota, it.owner))) {
                 sharers.entry(share).or_default().push(row);
             }
@@ -131,7 +130,20 @@ fn affected_clients<'p>(
             }
         }
 
-        let usage = Usage::new(observed);
+        let rates = observed
+            .rules
+            .iter()
+            .filter(|it| it.kind != QuotaKind::Connections.name());
+        let exceeded = HashSet::<_>::from_iter(
+            rates
+                .filter(|it| !it.throttled.is_empty())
+                .map(|it| &*it.rule),
+        );
+        let was_restrained = |row: &ClientRow| {
+            !exceeded.is_empty()
+                && shares_of_row(today, row).any(|it| exceeded.contains(&*it.quota.rule))
+        };
+        let usage = Usage::new(observed, &was_restrained);
         for (quota, mut rows) in unknown {
             // Each of them may share the quota with any of its other clients.
             let first = rows.first().map(|row| name(row)).unwrap_or_default();
@@ -190,6 +202,25 @@ fn may_match_unknown_name(policy: &Policy, quota: &Quota, row: &ClientRow) -> bo
 fn depends_on_peer(quota: &Quota) -> bool {
     let selectors = quota.rule.selectors();
     selectors.is_empty() || selectors.iter().any(|it| matches!(it, Selector::Peer(_)))
+}
+
+/// The quotas for each IP address of a client. A user name that no broker has checked is tried, and also left out.
+fn shares_of_row<'p>(policy: &'p Policy, row: &ClientRow) -> impl Iterator<Item = Share<'p>> {
+    let peers = BTreeSet::from_iter(row.peers.iter().chain([row.sums.peer]));
+    peers.into_iter().flat_map(move |peer| {
+        let mut all = shares(policy, &Seen::of_row(row, peer).names());
+        if let Some(note) = row.names().filter(|note| !note.is_verified) {
+            let peer = Some(peer);
+            all.extend(shares(
+                policy,
+                &note.names_with(Identity {
+                    peer,
+                    ..note.identity()
+                }),
+            ));
+        }
+        all
+    })
 }
 
 /// The quotas for all names of a client.

@@ -6,9 +6,9 @@
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
-use policy::{Direction, Quota, QuotaKind};
+use policy::{AddressSyntax, Direction, Quota, QuotaKind};
 
-use crate::services::traffic::{ClientRow, Count, Latest, Sums, UserSums};
+use crate::services::traffic::{ClientRow, Count, Demand, Latest, Sighting, Sums, UserSums};
 use crate::settings::cli::counted;
 use crate::tools::report::observed::Observed;
 use crate::tools::shared::text::{age, bytes};
@@ -18,6 +18,8 @@ pub(super) struct Usage<'a> {
     observed: &'a Observed,
     /// Empty if one of them may lack the figures of a dropped row.
     users: HashMap<&'a str, &'a UserSums>,
+    /// Whether a client is under a rate that anybody has exceeded.
+    was_restrained: &'a dyn Fn(&ClientRow) -> bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,13 +29,17 @@ pub(super) enum Outcome {
 }
 
 impl<'a> Usage<'a> {
-    pub(super) fn new(observed: &'a Observed) -> Self {
+    pub(super) fn new(
+        observed: &'a Observed,
+        was_restrained: &'a dyn Fn(&ClientRow) -> bool,
+    ) -> Self {
         let users = observed
             .users
             .iter()
             .filter(|_| !observed.omitted_users.has_dropped);
         Self {
             observed,
+            was_restrained,
             users: users.map(|user| (&*user.name, user)).collect(),
         }
     }
@@ -70,7 +76,7 @@ impl<'a> Usage<'a> {
         let busiest = highest(|row| row.busiest.sent.day)?;
         match quota.kind {
             QuotaKind::Connections => {
-                let most = highest(|row| row.most_connections.into())?;
+                let most = highest(connections)?;
                 (most > quota.amount).then(|| format!("{most} connections"))
             }
             QuotaKind::Messages if busiest as f64 > allowed(quota, SECOND.max(quota.period)) => {
@@ -93,39 +99,48 @@ impl<'a> Usage<'a> {
 
     /// Why the clients may have needed more than the quota. None if they cannot have.
     fn doubt(&self, quota: &Quota, rows: &[&ClientRow]) -> Option<String> {
+        if rows.iter().any(|row| self.lacks_demand(row, quota.kind)) {
+            return Some("seen only before the counts began".to_owned());
+        }
         if quota.kind == QuotaKind::Connections {
-            let most = self.at_most(
-                rows,
-                |it| it.most_connections.into(),
-                |it| it.most_connections.into(),
-            );
+            let most = self.at_most(rows, connections, |user| user.connections.into());
             return (most > quota.amount).then(|| format!("up to {most} connections"));
         }
-        if rows.iter().any(|row| self.has_only_earlier_messages(row)) {
-            return Some("sent before the counts began".to_owned());
+
+        let messages = sent(rows).day.messages;
+        if messages == 0 || quota.kind == QuotaKind::Messages && messages <= quota.amount {
+            return None;
+        }
+        if rows.iter().any(|row| (self.was_restrained)(row)) {
+            return Some("today's rate has been exceeded, which may hide a burst".to_owned());
         }
 
-        let day = sent(rows).day;
-        let busiest = self.at_most(rows, |it| it.busiest.sent.day, |it| it.busiest.sent.day);
+        // The traffic of two seconds may have come at once, around the end of the first.
+        let fits = |in_a_second: u64| {
+            in_a_second.saturating_mul(2) <= quota.amount
+                && in_a_second as f64 <= allowed(quota, SECOND)
+        };
+        if quota.kind == QuotaKind::Messages {
+            let most = self.at_most(
+                rows,
+                |row| row.demand.messages.into(),
+                |user| user.messages.into(),
+            );
+            return (!fits(most))
+                .then(|| format!("up to {} in a second", counted(most as usize, "message")));
+        }
+
+        // A refusing rate counts a message at its head, however slowly the rest arrives.
         let largest = rows
             .iter()
             .map(|row| row.peaks.sizes())
             .map(|[sent, _]| sent)
             .max()?;
-        let (in_all, in_a_second) = match quota.kind {
-            QuotaKind::Bytes => (day.bytes, busiest.saturating_mul(largest).min(day.bytes)),
-            _ => (day.messages, busiest),
-        };
-        // The messages of two seconds may have come at once, around the end of the first.
-        let fits = in_a_second.saturating_mul(2) <= quota.amount
-            && in_a_second as f64 <= allowed(quota, SECOND);
-        (in_all > quota.amount && !fits).then(|| match quota.kind {
-            QuotaKind::Bytes => format!("up to {} in a second", bytes(in_a_second)),
-            _ => format!(
-                "up to {} in a second",
-                counted(in_a_second as usize, "message")
-            ),
-        })
+        let most = self
+            .at_most(rows, |row| row.demand.bytes, |user| user.bytes)
+            .saturating_add(largest);
+        let all = self.at_most(rows, |row| row.demand.all_bytes, |user| user.all_bytes);
+        (all > quota.amount && !fits(most)).then(|| format!("up to {} in a second", bytes(most)))
     }
 
     /// The highest figure that some clients can have had together. Their own peaks need not have come at the same time, so
@@ -134,30 +149,44 @@ impl<'a> Usage<'a> {
         &self,
         rows: &[&ClientRow],
         of_client: fn(&ClientRow) -> u64,
-        of_user: fn(&UserSums) -> u64,
+        of_user: fn(Demand) -> u64,
     ) -> u64 {
-        let own = rows
-            .iter()
-            .map(|row| of_client(row))
-            .fold(0, u64::saturating_add);
+        let own = rows.iter().map(|row| of_client(row));
         let names = rows
             .iter()
             .map(|row| row.sums.client.user.as_deref().unwrap_or_default());
-        let users = HashSet::<_>::from_iter(names)
-            .into_iter()
-            .map(|name| self.users.get(name));
-        let shared = users.map(|user| user.map_or(u64::MAX, |it| of_user(it)));
-        own.min(shared.fold(0, u64::saturating_add))
+        let shared = HashSet::<_>::from_iter(names).into_iter().map(|name| {
+            let user = self.users.get(name);
+            user.map_or(u64::MAX, |it| of_user(it.demand))
+        });
+        own.fold(0, u64::saturating_add)
+            .min(shared.fold(0, u64::saturating_add))
     }
 
-    /// Whether it has sent messages, but none that the counts cover.
-    fn has_only_earlier_messages(&self, row: &ClientRow) -> bool {
-        let peak = row.peaks.of(Direction::ToBroker);
-        let is_in_period = |time| peak.is_some_and(|it| it.recent.is_within(time));
-        peak.is_some()
-            && self.observed.window.is_none_or(is_in_period)
-            && row.sums.figures.sent.day.messages() == 0
+    /// Whether all that is known of its connections, or of its sent messages, is older than its counts.
+    fn lacks_demand(&self, row: &ClientRow, kind: QuotaKind) -> bool {
+        let is_in_period =
+            |seen: &Sighting| self.observed.window.is_none_or(|time| seen.is_within(time));
+        let is_earlier = row.demand.connections == 0;
+        match (kind, row.peaks.of(Direction::ToBroker)) {
+            (QuotaKind::Connections, _) => {
+                is_earlier && (row.login.is_some() || row.peaks.sightings().any(is_in_period))
+            }
+            (_, Some(peak)) => {
+                (is_earlier || row.sums.figures.sent.day.messages() == 0)
+                    && is_in_period(&peak.recent)
+            }
+            (_, None) => false,
+        }
     }
+}
+
+/// The most that a connection limit would have counted at once. An MQTT client may always replace its own connection.
+fn connections(row: &ClientRow) -> u64 {
+    let has_mqtt_id = row
+        .names()
+        .is_some_and(|it| it.syntax == AddressSyntax::Topic && it.client_id().is_some());
+    u64::from(row.demand.connections).min(if has_mqtt_id { 1 } else { u64::MAX })
 }
 
 /// What a rate adds to its allowance in some time.

@@ -55,10 +55,10 @@ async fn a_rule_for_clients_passes_if_it_affects_nobody_and_otherwise_names_them
             r#"is exceeded by camera roof (30 messages in a second)."}"#,
         ),
         ("--rate client:roof=60msg/s", "pass"),
-        ("--rate client:roof=6000B/s", "pass"),
+        ("--rate client:roof=6200B/s", "pass"),
         (
-            "--rate client:roof=5999B/s",
-            "may be exceeded by camera roof (up to 3Ki in a second)",
+            "--rate client:roof=6199B/s",
+            "may be exceeded by camera roof (up to 3.1Ki in a second)",
         ),
         ("--rate client:roof=1000B/s", "is exceeded by camera roof"),
         ("--connections user:*=10", "pass"),
@@ -84,10 +84,18 @@ async fn a_rule_for_clients_causes_doubt_only_while_some_are_unknown() {
     ];
     let mut site = shop().await;
     site.restart("", 0);
-    assert!(outcome(&site, RULES[0]).contains("sent before the counts began"));
+    for rule in &RULES[..2] {
+        assert!(
+            outcome(&site, rule).contains("seen only before the counts began"),
+            "{rule}"
+        );
+    }
+    assert!(outcome(&site, "--deny user:viewer").contains("screen"));
 
     let mut site = shop().await;
     add_scripts(&mut site);
+    site.restart("", 0);
+    site.restart("", 0);
     for rule in RULES {
         assert!(
             outcome(&site, rule).contains("clients that have left a full table"),
@@ -103,4 +111,20 @@ async fn a_rule_for_clients_causes_doubt_only_while_some_are_unknown() {
             "{rule}"
         );
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rate_has_to_allow_the_headers_and_the_burst_before_a_pause() {
+    let mut site = TestSite::new("");
+    site.header_len = 700;
+    for seconds in [1, 4] {
+        site.pass(["", "app", "c"], ToBroker, "t", &[79; 50]);
+        site.skip(seconds).await;
+    }
+    assert!(outcome(&site, "--rate user:app=10Ki/s").contains("may be exceeded by app c"));
+    assert_eq!(outcome(&site, "--rate user:app=100Ki/s"), "pass");
+
+    site.pass(["", "app", "c"], ToBroker, "t", &[79; 300]);
+    site.skip(4).await;
+    assert!(outcome(&site, "--rate user:app=200msg/s").contains("up to 300 messages"));
 }

@@ -263,9 +263,8 @@ pub(super) struct Client {
     /// A note without a message, if it has no `peaks`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) login: Option<Note>,
-    /// The most that were open at once.
     #[serde(default)]
-    pub(super) most_connections: u32,
+    pub(super) demand: Demand,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -278,9 +277,20 @@ pub(super) struct User {
     /// A note without a message, if it has no `peaks`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) login: Option<Note>,
-    /// The most that were open at once.
     #[serde(default)]
-    pub(super) most_connections: u32,
+    pub(super) demand: Demand,
+}
+
+/// What a row has needed since the start; all 0 up to 0.3.0.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Demand {
+    /// The most at once.
+    pub(super) connections: u32,
+    /// The most in one second.
+    pub(super) messages: u32,
+    /// With headers and acknowledgements: the most in one second, and all.
+    pub(super) bytes: u64,
+    pub(super) all_bytes: u64,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

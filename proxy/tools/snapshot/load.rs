@@ -15,9 +15,9 @@ use tokio::time::Instant;
 use super::format::{self, Spans, Ways};
 use crate::services::names::{ClientKey, bounded};
 use crate::services::traffic::{
-    ClientRow, ClientSums, Count, DatedSize, EarlierStarts, Figures, Latest, Load, MAX_LINKED,
-    MAX_OF_KIND, MAX_SHARERS, Note, NotedMessage, Omitted, Peaks, ProblemReport, RuleSizes,
-    Sighting, SizeClass, Sums, UserSums,
+    ClientRow, ClientSums, Count, DatedSize, Demand, EarlierStarts, Figures, Latest, Load,
+    MAX_LINKED, MAX_OF_KIND, MAX_SHARERS, Note, NotedMessage, Omitted, Peaks, ProblemReport,
+    RuleSizes, Sighting, SizeClass, Sums, UserSums,
 };
 use crate::tools::report::RuleReport;
 use crate::tools::report::latest_ids::{MAX_IDS, NamedRefusal};
@@ -121,7 +121,7 @@ impl Loader<'_> {
             peers: client.peers.into_iter().collect(),
             peaks: self.peaks(client.peaks),
             login: client.login.map(|it| self.note(&it)),
-            most_connections: client.most_connections,
+            demand: demand(&client.demand),
             busiest: figures(client.busiest, identity),
             recent: Default::default(),
         }
@@ -140,7 +140,7 @@ impl Loader<'_> {
             name: text(&user.name),
             peaks: self.peaks(user.peaks),
             login: user.login.map(|it| self.note(&it)),
-            most_connections: user.most_connections,
+            demand: demand(&user.demand),
             counts: Figures {
                 sent: spans(hour.sent, day.sent),
                 received: spans(hour.received, day.received),
@@ -335,6 +335,15 @@ fn omitted(stored: Option<&format::Omitted>, would_be_full: bool) -> Omitted {
         has_dropped: stored.map_or(would_be_full, |it| it.dropped),
         lacks_sizes: stored.map_or(would_be_full, |it| it.with_sizes),
         lacks_idle: stored.is_none(),
+    }
+}
+
+fn demand(it: &format::Demand) -> Demand {
+    Demand {
+        connections: it.connections,
+        messages: it.messages,
+        bytes: it.bytes,
+        all_bytes: it.all_bytes,
     }
 }
 

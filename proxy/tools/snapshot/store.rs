@@ -11,8 +11,8 @@ use tokio::time::Instant;
 use super::format::{self, Spans, Ways};
 use crate::services::names::{ClientKey, without_signatures};
 use crate::services::traffic::{
-    Count, Figures, Latest, Load, Note, NotedMessage, Omitted, Peaks, ProblemReport, SizeClass,
-    Sums,
+    Count, Demand, Figures, Latest, Load, Note, NotedMessage, Omitted, Peaks, ProblemReport,
+    SizeClass, Sums,
 };
 use crate::settings::config::differs_on_disk;
 use crate::tools::report::RuleReport;
@@ -36,7 +36,7 @@ pub(crate) fn write(observed: &Observed, policy: &Policy, process: u64) -> Strin
         busiest: ways(row.busiest, identity),
         peaks: peaks(&row.peaks),
         login: row.login.as_ref().map(|it| note(it, it.at, reloads)),
-        most_connections: row.most_connections,
+        demand: demand(row.demand),
     });
     let users = observed.users.iter().map(|user| format::User {
         name: user.name.clone(),
@@ -44,7 +44,7 @@ pub(crate) fn write(observed: &Observed, policy: &Policy, process: u64) -> Strin
         busiest: ways(user.busiest, identity),
         peaks: peaks(&user.peaks),
         login: user.login.as_ref().map(|it| note(it, it.at, reloads)),
-        most_connections: user.most_connections,
+        demand: demand(user.demand),
     });
     let oversized = observed.oversized.iter().map(|entry| format::Oversized {
         message: message(&entry.message),
@@ -87,6 +87,15 @@ fn omitted(omitted: Omitted) -> format::Omitted {
         unlisted: u32::try_from(omitted.unlisted).unwrap_or(u32::MAX),
         dropped: omitted.has_dropped,
         with_sizes: omitted.lacks_sizes,
+    }
+}
+
+fn demand(it: Demand) -> format::Demand {
+    format::Demand {
+        connections: it.connections,
+        messages: it.messages,
+        bytes: it.bytes,
+        all_bytes: it.all_bytes,
     }
 }
 

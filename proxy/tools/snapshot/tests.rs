@@ -55,7 +55,7 @@ impl Node {
         let mut meter = traffic.meter(connection);
         meter.message(message.direction, message.verdict, size);
         traffic.observe(connection, &message);
-        traffic.add(connection, &meter, || fields);
+        traffic.add(connection, &meter, meter.sizes[0].sum, || fields);
     }
 }
 

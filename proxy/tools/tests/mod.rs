@@ -123,7 +123,7 @@ impl Site {
                 },
             );
         }
-        traffic.add(connection, &meter, || fields);
+        traffic.add(connection, &meter, meter.sizes[0].sum, || fields);
         self.messages.push(message);
     }
 

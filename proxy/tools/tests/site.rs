@@ -22,6 +22,8 @@ pub(crate) struct TestSite {
     pub(crate) advertised: Option<u64>,
     /// The last byte of the IP address of each sender.
     pub(crate) host: u8,
+    /// The bytes of each sent message that its size does not count.
+    pub(crate) header_len: u64,
     connections: HashMap<[String; 3], ConnectionTraffic>,
 }
 
@@ -32,6 +34,7 @@ impl TestSite {
             syntax: AddressSyntax::Topic,
             advertised: Some(1),
             host: 1,
+            header_len: 0,
             connections: HashMap::new(),
         }
     }
@@ -121,7 +124,8 @@ impl TestSite {
             }
         }
         facts.services.metrics.protocol("mqtt").add_turn(&meter);
-        traffic.add(connection, &meter, || fields);
+        let carried = meter.sizes[0].sum + self.header_len * meter.messages[0][0];
+        traffic.add(connection, &meter, carried, || fields);
     }
 
     /// A rate refuses a message.

@@ -41,7 +41,9 @@ impl Sender {
             assert!(self.connection.addresses.newcomers.len() <= MAX_ADDRESSES);
         }
         self.traffic
-            .add(&mut self.connection, &meter, || self.fields);
+            .add(&mut self.connection, &meter, meter.sizes[0].sum, || {
+                self.fields
+            });
         shown
     }
 }

@@ -16,8 +16,7 @@ pub(crate) struct ClientRow {
     /// Its names, if it has no `peaks`.
     pub(crate) login: Option<Arc<Note>>,
     pub(crate) busiest: Busiest,
-    /// The most that were open at once, since the start.
-    pub(crate) most_connections: u32,
+    pub(crate) demand: Demand,
     pub(crate) recent: Recent,
 }
 
@@ -41,8 +40,20 @@ pub(crate) struct UserSums {
     pub(crate) login: Option<Arc<Note>>,
     pub(crate) counts: Figures<Count>,
     pub(crate) busiest: Busiest,
-    pub(crate) most_connections: u32,
+    pub(crate) demand: Demand,
     pub(crate) recent: Recent,
+}
+
+/// What a rate or a connection limit would have had to allow since the start.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Demand {
+    /// The most that were open at once; 0 if the row is from an earlier start or from an older snapshot.
+    pub(crate) connections: u32,
+    /// The most in one second. Unlike in [`Busiest`], a second that has lasted longer counts as one.
+    pub(crate) messages: u32,
+    /// The bytes that the broker has got: the most in one second, and all. A rate counts more than the sizes of messages.
+    pub(crate) bytes: u64,
+    pub(crate) all_bytes: u64,
 }
 
 /// What only a running sizegate knows about a client or a user.

@@ -26,6 +26,8 @@ pub(super) enum Figure {
     /// What was really refused, and not forwarded by a dry run.
     DeniedMessages,
     DeniedBytes,
+    /// All bytes that the broker has got, with headers and acknowledgements. Only [`Demand`](super::copies::Demand) keeps it.
+    Carried,
     /// The most messages in one second. No tally has it.
     Busiest,
 }
@@ -38,7 +40,8 @@ pub(crate) struct Tally(Vec<(Direction, Figure, u64)>);
 #[derive(Debug)]
 pub(super) struct Counters {
     ways: ByDirection<WayCounters>,
-    /// A bit for each bucket with messages. The lower half is for sent ones.
+    carried: AtomicU64,
+    /// A bit for each bucket with messages, and [`CARRIED`]. The lower half is for sent ones.
     touched: AtomicU64,
     /// Its word and its bit in [`ActiveRows`].
     active: (Arc<AtomicU64>, u64),
@@ -67,7 +70,8 @@ impl Tally {
         self.0.iter().copied()
     }
 
-    pub(crate) fn add_turn(&mut self, meter: &Meter) {
+    pub(crate) fn add_turn(&mut self, meter: &Meter, carried: u64) {
+        self.add(Direction::ToBroker, Figure::Carried, carried);
         let ways = meter.messages.iter().zip(&meter.sizes);
         for (direction, (&[_, denied, would_deny], sizes)) in Direction::ALL.into_iter().zip(ways) {
             for (bucket, count) in (0..).zip(sizes.counts) {
@@ -109,11 +113,15 @@ impl Tally {
 
 impl Counters {
     #[inline]
-    pub(super) fn add(&self, meter: &Meter) {
+    pub(super) fn add(&self, meter: &Meter, carried: u64) {
         let ([[sent, ..], [received, ..]], [sent_sizes, received_sizes]) =
             (meter.messages, &meter.sizes);
-        let touched = self.ways.sent.add(sent_sizes, sent)
+        let mut touched = self.ways.sent.add(sent_sizes, sent)
             | self.ways.received.add(received_sizes, received) << u32::BITS;
+        if carried != 0 {
+            self.carried.fetch_add(carried, Relaxed);
+            touched |= CARRIED;
+        }
 
         let (word, bit) = &self.active;
         if touched != 0 && self.touched.fetch_or(touched, AcqRel) == 0 {
@@ -122,7 +130,12 @@ impl Counters {
     }
 
     pub(super) fn move_into(&self, tally: &mut Tally) {
-        let touched = self.touched.swap(0, AcqRel);
+        let touched = self.touched.swap(0, AcqRel) & !CARRIED;
+        tally.add(
+            Direction::ToBroker,
+            Figure::Carried,
+            self.carried.swap(0, Relaxed),
+        );
         let halves = [touched & u64::from(u32::MAX), touched >> u32::BITS];
         for (direction, buckets) in Direction::ALL.into_iter().zip(halves) {
             let way = self.ways.of(direction);
@@ -171,6 +184,7 @@ impl ActiveRows {
         let word = self.0.get(word).expect("a word for each row");
         Counters {
             ways: ByDirection::default(),
+            carried: 0.into(),
             touched: 0.into(),
             active: (Arc::clone(word), 1 << (row % u64::BITS)),
         }
@@ -196,3 +210,5 @@ fn bits(mut word: u64) -> impl Iterator<Item = u32> {
         Some(lowest)
     })
 }
+
+const CARRIED: u64 = 1 << Histogram::BUCKETS;

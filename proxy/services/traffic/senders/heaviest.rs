@@ -51,7 +51,7 @@ impl Summary {
                     Figure::Refused => count.refused += amount,
                     Figure::OverRate => count.over_rate += amount,
                     Figure::Busiest => busiest = busiest.max(*amount),
-                    Figure::DeniedMessages | Figure::DeniedBytes => {}
+                    Figure::DeniedMessages | Figure::DeniedBytes | Figure::Carried => {}
                 }
             }
         }
@@ -71,7 +71,7 @@ impl Summary {
             busiest,
             logins: row.history.logins(),
             connections: row.connections.into(),
-            departure: row.departure.unwrap_or(0),
+            departure: row.departure.map_or(0, u64::from),
         }
     }
 
@@ -85,19 +85,20 @@ impl Summary {
     }
 }
 
-/// The departed rows that stay, and the others. The latest ones fill the rest, because they may soon return, or be looked up.
+/// The departed rows that stay, and the others.
 pub(super) fn of_departed(rows: &[Summary], most: usize) -> (Vec<&Summary>, Vec<&Summary>) {
     const MEASURES: [Measure; 6] = [
         // `plan` must name the senders of the largest messages.
         (192, |row| row.largest.sent),
-        (64, |row| row.in_a_day().bytes),
-        (64, |row| row.in_a_day().messages),
         (32, |row| row.largest.received),
+        (64, |row| row.in_a_day().messages),
         (32, |row| row.in_a_day().refused),
         (32, Summary::repeated_logins),
+        // The latest ones may soon return, or be looked up.
+        (64, |row| row.departure),
     ];
     choose(rows, &MEASURES, most, |row| {
-        (row.has_messages.into(), row.departure)
+        (row.in_a_day().bytes, row.largest.sent)
     })
 }
 

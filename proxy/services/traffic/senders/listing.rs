@@ -103,7 +103,7 @@ impl Senders {
             |it| &mut it.clients,
             chosen,
             |row, now| {
-                users.extend(row.user.filter(|_| found.contains(&row.name)));
+                users.extend(found.contains(&row.name).then_some(row.user));
                 row.as_client(now)
             },
         );

@@ -122,34 +122,21 @@ impl Senders {
         }
     }
 
-    /// Gives the largest sizes of an earlier start to their rows.
+    /// Adds the names and the largest sizes of an earlier start.
     pub(super) fn restore(&self, clients: &[ClientRow], users: &[UserSums], omitted: [Omitted; 2]) {
         let tables = &mut *lock(&self.tables);
-        let of_clients = clients.iter().map(|row| (&row.peaks, true));
-        for (peaks, is_client) in of_clients.chain(users.iter().map(|row| (&row.peaks, false))) {
-            let Some(Sighting { note, .. }) = peaks.sightings().next() else {
-                continue;
-            };
-            let names @ [user, _] = self.hashes_of(&note.client, note.peer);
-            let rows = match is_client {
-                true => tables.rows_of(names, || Arc::clone(note)).map(Some),
-                false => [
-                    Some(tables.users.find_or_add(user, || Arc::clone(note))),
-                    None,
-                ],
-            };
-            for (table, index) in [&mut tables.users, &mut tables.clients]
-                .into_iter()
-                .zip(rows)
-            {
-                let Some(index) = index else { continue };
-                peaks
-                    .sightings()
-                    .for_each(|it| table.row(index).add_peak(it));
-                table.queue_if_departed(index);
-            }
-            tables.bound_departed();
+        for (row, note) in clients.iter().filter_map(|row| Some((row, row.names()?))) {
+            let names = self.hashes_of(&note.client, note.peer);
+            let [user, client] = tables.rows_of(names, || Arc::clone(note));
+            tables.users.restore(user, &row.peaks);
+            tables.clients.restore(client, &row.peaks);
         }
+        for (row, note) in users.iter().filter_map(|row| Some((row, row.names()?))) {
+            let [name, _] = self.hashes_of(&note.client, note.peer);
+            let user = tables.users.find_or_add(name, || Arc::clone(note));
+            tables.users.restore(user, &row.peaks);
+        }
+        tables.bound_departed();
 
         let [of_users, of_clients] = omitted;
         tables.users.inherit(of_users, tables.clock);
@@ -218,7 +205,7 @@ impl Tables {
         let rows = self.users.len() + self.clients.len();
         let client = self.clients.find_or_add(name, note);
         let own = self.clients.row(client);
-        own.user = Some(user_name);
+        own.user = user_name;
         let user = self.users.find_or_add(user_name, || Arc::clone(&own.names));
         if self.users.len() + self.clients.len() > rows {
             let names = &self.clients.row(client).names;
@@ -287,7 +274,7 @@ impl Tables {
 
     fn bound_departed(&mut self) {
         for client in self.clients.drop_departed(self.clock) {
-            if let Some(user) = client.user.and_then(|name| self.users.find(name)) {
+            if let Some(user) = self.users.find(client.user) {
                 self.users.row(user).lose_client(self.clock);
             }
         }
@@ -298,8 +285,8 @@ impl Tables {
 impl Presence {
     /// Adds the messages of a turn in which all were allowed.
     #[inline]
-    pub(super) fn add(&self, meter: &Meter) {
-        self.counters.add(meter);
+    pub(super) fn add(&self, meter: &Meter, carried: u64) {
+        self.counters.add(meter, carried);
     }
 
     #[cold]

@@ -1,6 +1,7 @@
 //! One client or one user.
 
 use std::net::IpAddr;
+use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use super::copies::{ClientRow, ClientSums, LoginFigures, Peers, Recent, UserSums};
@@ -24,15 +25,14 @@ pub(super) struct Row {
     /// Empty for a row from an earlier start, because its IP addresses would have no dates.
     peers: Peers,
     pub(super) connections: u32,
-    most_connections: u32,
     can_be_told: bool,
     /// The last period in which an earlier row with its names may have been dropped.
     pub(super) lost_in: Option<u32>,
     /// Its turn among the departures of its table; none unless it is in the list of those.
-    pub(super) departure: Option<u64>,
+    pub(super) departure: Option<NonZeroU64>,
 
-    /// For a client, its user.
-    pub(super) user: Option<NameHash>,
+    /// The name of its user, which a user has too.
+    pub(super) user: NameHash,
     /// For a connected client, its counters and the row of its user.
     pub(super) connected: Option<(Arc<Counters>, RowIndex)>,
 
@@ -51,11 +51,10 @@ impl Row {
             history: RowHistory::default(),
             peers: Peers::default(),
             connections: 0,
-            most_connections: 0,
             can_be_told: false,
             lost_in,
             departure: None,
-            user: None,
+            user: name,
             connected: None,
             clients: 0,
             client_lost_in: lost_in,
@@ -65,7 +64,8 @@ impl Row {
 
     pub(super) fn connect(&mut self, peer: IpAddr) {
         self.connections += 1;
-        self.most_connections = self.most_connections.max(self.connections);
+        let most = &mut self.history.demand.connections;
+        *most = self.connections.max(*most);
         self.peers.add(peer);
     }
 
@@ -125,7 +125,7 @@ impl Row {
             peaks: self.peaks.clone(),
             login: self.login(),
             busiest: sums.busiest,
-            most_connections: self.most_connections,
+            demand: self.history.demand,
             recent,
         }
     }
@@ -138,7 +138,7 @@ impl Row {
             login: self.login(),
             counts: Figures::new(|direction| sums.all.of(direction).map(Sums::count)),
             busiest: sums.busiest,
-            most_connections: self.most_connections,
+            demand: self.history.demand,
             recent: Recent {
                 clients: self.clients as usize,
                 has_lost_clients: may_cover(self.client_lost_in, now.periods.hour).day,

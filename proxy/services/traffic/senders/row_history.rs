@@ -5,6 +5,7 @@
 
 use policy::Direction;
 
+use super::copies::Demand;
 use super::counters::{Figure, Tally};
 use crate::services::traffic::figures::history::{HOUR_PERIODS, History, Period};
 use crate::services::traffic::{ByDirection, Figures, Latest, Load, Loads, Sums};
@@ -28,6 +29,8 @@ pub(super) struct RowHistory {
     logins: [u32; HOUR_PERIODS],
     /// All messages of the current second.
     in_second: ByDirection<u32>,
+    carried_in_second: u64,
+    pub(super) demand: Demand,
     /// These two have only the forwarded messages.
     seconds: Vec<Second>,
     in_slot: Latest<Loads>,
@@ -62,6 +65,7 @@ impl RowHistory {
             0 => {}
             passed => {
                 self.in_second = ByDirection::default();
+                self.carried_in_second = 0;
                 let age = |it: &Second| u32::from((now.second as u16).wrapping_sub(it.number));
                 self.seconds
                     .retain(|it| passed.max(age(it)) < RECENT_SECONDS as u32);
@@ -94,13 +98,20 @@ impl RowHistory {
     pub(super) fn add(&mut self, tally: &Tally, seconds: f64) -> Loads {
         let (mut all, mut denied) = (Loads::default(), Loads::default());
         for (direction, figure, amount) in tally.iter() {
+            if figure == Figure::Carried {
+                self.carried_in_second += amount;
+                self.demand.bytes = self.demand.bytes.max(self.carried_in_second);
+                self.demand.all_bytes += amount;
+                continue;
+            }
+
             self.amounts(direction, figure).add(amount);
             match figure {
                 Figure::Messages(_) => all.of_mut(direction).messages += amount,
                 Figure::Bytes => all.of_mut(direction).bytes += amount,
                 Figure::DeniedMessages => denied.of_mut(direction).messages += amount,
                 Figure::DeniedBytes => denied.of_mut(direction).bytes += amount,
-                Figure::Refused | Figure::OverRate | Figure::Busiest => {}
+                Figure::Refused | Figure::OverRate | Figure::Carried | Figure::Busiest => {}
             }
         }
 
@@ -114,6 +125,7 @@ impl RowHistory {
                 self.add_to_second(direction, *forwarded.of(direction));
             }
         }
+        self.demand.messages = self.demand.messages.max(self.in_second.sent);
         self.in_slot = self.in_slot.map(|loads| loads.plus(forwarded));
         forwarded
     }
@@ -190,6 +202,7 @@ impl RowHistory {
                     Figure::OverRate => &mut all.over_rate,
                     Figure::DeniedMessages => &mut denied.messages,
                     Figure::DeniedBytes => &mut denied.bytes,
+                    Figure::Carried => continue,
                     Figure::Busiest => sums.busiest.of_mut(direction).of_mut(period),
                 } = *amounts.of(period);
             }

@@ -1,6 +1,7 @@
 //! The rows of all clients, or of all users: each connected one, and at least [`KEPT_DEPARTED`] others.
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use super::copies::Omitted;
@@ -8,9 +9,9 @@ use super::counters::Tally;
 use super::heaviest::{self, Summary};
 use super::row::{NameHash, Row};
 use super::row_history::Clock;
-use crate::services::traffic::Note;
 use crate::services::traffic::figures::history::{Period, may_cover};
 use crate::services::traffic::timeline::{Leader, Leaders};
+use crate::services::traffic::{Note, Peaks};
 
 #[derive(Debug, Default)]
 pub(super) struct Table {
@@ -103,9 +104,17 @@ impl Table {
         }
     }
 
+    /// Adds the sizes of an earlier start.
+    pub(super) fn restore(&mut self, index: RowIndex, peaks: &Peaks) {
+        let row = self.row(index);
+        peaks.sightings().for_each(|it| row.add_peak(it));
+        self.queue_if_departed(index);
+    }
+
     pub(super) fn queue_if_departed(&mut self, index: RowIndex) {
+        let turn = NonZeroU64::MIN.saturating_add(self.departures);
         self.departures += 1;
-        let (turn, row) = (self.departures, self.row(index));
+        let row = self.row(index);
         if row.connections == 0 && row.departure.replace(turn).is_none() {
             self.departed.push(index);
         }
@@ -151,7 +160,7 @@ impl Table {
     /// Records that the state of an earlier start has lacked rows.
     pub(super) fn inherit(&mut self, earlier: Omitted, now: Clock) {
         self.has_lost_sizes |= earlier.lacks_sizes;
-        if earlier.unlisted > 0 {
+        if earlier.unlisted > 0 || earlier.has_dropped {
             self.lost_in = Some(now.periods.hour);
         }
     }

@@ -102,7 +102,7 @@ impl Site {
                 (policy::Direction::ToClient, VerdictKind::Allowed);
         }
         traffic.observe(connection, &message);
-        traffic.add(connection, &meter, || fields);
+        traffic.add(connection, &meter, meter.sizes[0].sum, || fields);
         message.verdict == VerdictKind::Allowed
     }
 }
