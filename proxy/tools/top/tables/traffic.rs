@@ -68,16 +68,14 @@ fn whole_table<'a>(
     let further = further.unwrap_or_default();
     let sums = (is_filtered && are_exact).then(|| total(scope, &kept, further, may_lack_rows));
     let extent = (listing.unlisted > 0).then(|| {
-        let all = scope.notation.count((kept.len() + listing.unlisted) as u64);
+        let all = (kept.len() + listing.unlisted) as u64;
+        let all = scope.notation.counted(all, &heading.name.to_lowercase());
         let rest = match (is_filtered, scope.report.now.is_some()) {
             (true, _) => " that match; sizegate top --json --filter lists them all",
             (false, true) => "; a filter finds the others",
             (false, false) => "",
         };
-        Text::of(format!(
-            "These are the heaviest of {all} {}{rest}.",
-            table.name()
-        ))
+        Text::of(format!("These are the heaviest of {all}{rest}."))
     });
     let sentences = Text::joined([sums, extent].map(Text::of), " ");
     listing.total = (!sentences.is_empty()).then_some(sentences);
