@@ -4,7 +4,7 @@ use std::future::ready;
 use std::io::{Error, ErrorKind, Result};
 use std::os::unix::net::UnixListener;
 
-use super::facts::{Facts, LiveQuestion};
+use super::facts::{Facts, LiveQuestion, LiveSearch};
 use crate::tools::Site;
 
 /// There is no socket.
@@ -23,7 +23,7 @@ pub(super) fn ask_for(_: &str, _: LiveQuestion) -> Result<String> {
 }
 
 /// Nothing is searched.
-pub(super) fn search(_: &str, _: &str) -> Result<String> {
+pub(super) fn search(_: &str, _: LiveSearch, _: &str) -> Result<String> {
     Err(unsupported())
 }
 
