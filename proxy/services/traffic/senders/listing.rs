@@ -92,7 +92,12 @@ impl Senders {
         &self,
         query: RowQuery<'_>,
     ) -> (Listed<ClientRow>, Listed<UserSums>) {
-        lock(&self.tables).take_counts(1.0);
+        let words = lock(&self.tables).active.words();
+        for word in 0..words {
+            if lock(&self.tables).take_counts_in(word, 1.0) {
+                std::thread::yield_now();
+            }
+        }
 
         // A search for a client also finds its user.
         let mut users = HashSet::new();

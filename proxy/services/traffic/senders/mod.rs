@@ -229,10 +229,18 @@ impl Tables {
     /// Moves all counters into their rows. The current second has lasted so many seconds.
     fn take_counts(&mut self, seconds: f64) {
         for word in 0..self.active.words() {
-            for client in self.active.take(word) {
-                self.take_counts_of(client, seconds);
-            }
+            self.take_counts_in(word, seconds);
         }
+    }
+
+    /// The same for the rows of one word of [`ActiveRows`]. Returns whether it had any.
+    fn take_counts_in(&mut self, word: usize, seconds: f64) -> bool {
+        let mut has_rows = false;
+        for client in self.active.take(word) {
+            self.take_counts_of(client, seconds);
+            has_rows = true;
+        }
+        has_rows
     }
 
     fn take_counts_of(&mut self, client: RowIndex, seconds: f64) {
