@@ -1,10 +1,12 @@
 //! The commands and the page on a site with more clients than a view lists.
 
+use std::path::Path;
+
 use serde_json::{Value, json};
 
 use crate::live::page;
 use crate::support::mqtt::{Version, sized_publish};
-use crate::support::{Conversation, Peer, expect_quiet, field, pass, program};
+use crate::support::{Conversation, Peer, expect_quiet, field, pass};
 
 /// The device `dev-N` has sent 200 + N bytes, and has left. The client `screen` is connected, and has had no message.
 pub(crate) fn site() -> (Conversation, (Peer, Peer)) {
@@ -22,7 +24,7 @@ pub(crate) fn site() -> (Conversation, (Peer, Peer)) {
 
 /// The exit code and the output of a command.
 fn run(words: &[&str]) -> (i32, String) {
-    let output = program().args(words).output().unwrap();
+    let output = crate::snapshot::run(Path::new("."), words);
     (
         output.status.code().unwrap(),
         String::from_utf8(output.stdout).unwrap(),

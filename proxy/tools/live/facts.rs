@@ -10,6 +10,7 @@ use crate::services::Services;
 use crate::services::blocking::{BlockingError, Turns, run_blocking};
 use crate::services::brokers::{RepeatedCut, RuleUse};
 use crate::services::names::without_signatures;
+use crate::services::telemetry::records::RecordList;
 use crate::services::traffic::{
     ClientRow, Listed, MAX_LISTED, ProblemKind, ProblemReport, RowQuery, RowSearch, UserSums,
 };
@@ -166,15 +167,14 @@ impl Facts {
     fn report_with(&self, suggestion: Suggestion, filters: &[&str], query: RowQuery<'_>) -> Report {
         let settings = self.services.settings.current();
         let filters = filters.iter().map(|it| it.trim());
-        let given = filters
-            .clone()
-            .filter(|it| !it.is_empty() || !query.has_heaviest);
+        let given = filters.clone().filter(|it| !it.is_empty());
         let finders = Vec::from_iter(given.map(|it| finder(it, &settings.policy)));
         let searches = &Vec::from_iter(finders.iter().map(|it| it as &RowSearch<'_>));
         let (clients, users) = self.services.traffic.rows(RowQuery { searches, ..query });
         let matches = [users.further, clients.further];
 
-        let mut observed = self.observe(&settings.policy, (clients, users));
+        let records = self.services.refusals.records().list();
+        let mut observed = self.observe(&settings.policy, (clients, users), &records);
         let filter = filters.take(1).find(|it| !it.is_empty());
         let further = filter
             .zip(observed.timeline.as_ref())
@@ -205,7 +205,6 @@ impl Facts {
         }
         observed.problems.extend(outages::ended(brokers));
 
-        let records = self.services.refusals.records().list();
         Report {
             records: Some(FoundRecords::search(&records, "", MAX_NEWEST)),
             further,
@@ -218,15 +217,11 @@ impl Facts {
     }
 
     fn snapshot_of(&self, query: RowQuery<'_>) -> String {
-        let (policy, traffic) = (
-            &self.services.settings.current().policy,
-            &self.services.traffic,
-        );
-        snapshot::write(
-            &self.observe(policy, traffic.rows(query)),
-            policy,
-            traffic.id(),
-        )
+        let services = &self.services;
+        let policy = &services.settings.current().policy;
+        let records = services.refusals.records().list();
+        let observed = self.observe(policy, services.traffic.rows(query), &records);
+        snapshot::write(&observed, policy, services.traffic.id())
     }
 
     /// Copies the tables of the running proxy. The report and the snapshot are both made from this copy.
@@ -234,6 +229,7 @@ impl Facts {
         &self,
         policy: &Arc<Policy>,
         (clients, users): (Listed<ClientRow>, Listed<UserSums>),
+        records: &RecordList,
     ) -> Observed {
         let traffic = &self.services.traffic;
         let brokers = &self.services.brokers;
@@ -247,7 +243,6 @@ impl Facts {
 
         let (rules, unlisted_rules) = self.rules(policy);
         let oversized = traffic.latest_oversized().into_iter();
-        let records = self.services.refusals.records().list().records;
         let oversized = oversized.map(|entry| Oversized {
             message: entry.message,
             verdict: entry.verdict,
@@ -286,7 +281,9 @@ impl Facts {
             classes,
             deliveries: brokers.share_limits(traffic.deliveries()),
             job_copies,
-            oversized: oversized.map(|sum| sum.with_ids(&records)).collect(),
+            oversized: oversized
+                .map(|sum| sum.with_ids(&records.records))
+                .collect(),
             largest: traffic.largest(),
             problems,
             rules,

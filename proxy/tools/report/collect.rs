@@ -223,9 +223,7 @@ impl Reporter<'_> {
         let mut exempt = Vec::new();
         let mut is_exact = !self.observed.omitted_clients.lacks_sizes;
         let senders = self.observed.clients.iter();
-        for row in
-            senders.filter(|row| row.peaks.sightings().next().is_some() || row.login.is_none())
-        {
+        for row in senders.filter(|row| row.peaks.note().is_some() || row.login.is_none()) {
             match self.general(&row.peaks, direction) {
                 Some((limit, _)) if limit != *default => exempt.push(&row.sums),
                 Some((_, true)) => affected.push(&row.sums),

@@ -1,5 +1,5 @@
-//! Searches all clients and users of a running sizegate. A report lists only the heaviest of them, so its own
-//! [terms](super::search) cannot find the others.
+//! Searches all clients and users of a running sizegate. A report lists only the heaviest rows, so the
+//! [terms](super::search) of a report cannot find the others.
 
 use std::collections::HashSet;
 use std::sync::Arc;

@@ -85,7 +85,7 @@ impl<'a> Rows<'a> {
     }
 
     fn client(&self, names: ClientName, usage: &Usage) -> Option<GroupReport> {
-        let note = &usage.peaks.sightings().next()?.note;
+        let note = usage.peaks.note()?;
         let policy = self.reporter.policy;
         let limits = note.limits(policy);
 
@@ -153,9 +153,7 @@ impl<'a> Rows<'a> {
                 } => peer.to_string(),
                 Recent { clients, .. } => counted(clients, "client"),
             },
-            selector: self
-                .selectors
-                .of_user(&usage.peaks.sightings().next()?.note),
+            selector: self.selectors.of_user(usage.peaks.note()?),
             ..self.group(name, usage, clients)?
         };
 
@@ -325,7 +323,7 @@ impl Usage {
 /// A row without a message gets its limits from the note of its login.
 fn peaks_or_login(peaks: &Peaks, names: Option<&Arc<Note>>) -> Peaks {
     let mut peaks = peaks.clone();
-    if let Some(login) = names.filter(|_| peaks.sightings().next().is_none()) {
+    if let Some(login) = names.filter(|_| peaks.note().is_none()) {
         peaks.add(&Sighting::of(login));
     }
     peaks

@@ -25,7 +25,7 @@ pub(super) struct Journal {
     content: Content,
     /// The time of the oldest record that had to be left out, since the file was last written as a whole.
     behind_since: Option<Timestamp>,
-    /// Whether the file says so.
+    /// Whether the file has the mark for `behind_since`.
     is_marked: bool,
     /// The bytes that may be written at this time. Only records beside a flood take it below zero.
     allowance: (i64, Instant),

@@ -112,16 +112,14 @@ impl Omitted {
 impl ClientRow {
     /// A note with its names.
     pub(crate) fn names(&self) -> Option<&Arc<Note>> {
-        let noted = self.peaks.sightings().next().map(|it| &it.note);
-        noted.or(self.login.as_ref())
+        self.peaks.note().or(self.login.as_ref())
     }
 }
 
 impl UserSums {
     /// A note with the names of one of its clients.
     pub(crate) fn names(&self) -> Option<&Arc<Note>> {
-        let noted = self.peaks.sightings().next().map(|it| &it.note);
-        noted.or(self.login.as_ref())
+        self.peaks.note().or(self.login.as_ref())
     }
 }
 

@@ -60,6 +60,11 @@ impl Peaks {
         })
     }
 
+    /// One of its messages, for the names of its sender or receiver.
+    pub(crate) fn note(&self) -> Option<&Arc<Note>> {
+        self.sightings().next().map(|it| &it.note)
+    }
+
     /// None until a message in this direction has been noted.
     pub(crate) fn of(&self, direction: Direction) -> Option<&Peak> {
         self.0.of(direction).as_ref()

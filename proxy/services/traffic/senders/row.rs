@@ -84,8 +84,8 @@ impl Row {
     pub(super) fn add_peak(&mut self, sighting: &Sighting) {
         self.peaks.add(sighting);
         // A further note would take a quarter of the row's memory.
-        if let Some(kept) = self.peaks.sightings().next() {
-            self.names.clone_from(&kept.note);
+        if let Some(kept) = self.peaks.note() {
+            self.names.clone_from(kept);
         }
     }
 
@@ -105,7 +105,7 @@ impl Row {
     }
 
     pub(super) fn has_messages(&self) -> bool {
-        self.peaks.sightings().next().is_some()
+        self.peaks.note().is_some()
     }
 
     /// Whether its figures may lack those of a dropped row.
